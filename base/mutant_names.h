@@ -114,6 +114,8 @@
 	X(oldlock, "a transaction's lock may take a ballot that was promised long before it began")                \
 	X(oldballot, "a ballot that was promised ahead is judged by the client's time alone")                      \
 	X(leadclock, "the clock takes over the lead of a ballot that is dated ahead")                              \
+	X(memorylead, "no request leads while the account is full")                                                \
+	X(memoryleak, "a request keeps the memory that it has waited for")                                         \
 	X(bootlead, "a node that has restarted issues versions before its time has come")                          \
 	X(heldahead, "a transaction may lock a key below the client's held writes")                                \
 	X(heldflush, "a flush raises the origin of an eventual write to its lock's ballot")                        \

@@ -37,9 +37,3 @@ uint64_t striped_sum(const struct striped *c)
 		sum += atomic_load_explicit(&c->stripes[i].value, memory_order_relaxed);
 	return sum > 0 ? (uint64_t)sum : 0;
 }
-
-bool striped_exceeds(const struct striped *c, uint64_t limit)
-{
-	int64_t most = atomic_load_explicit(&c->total.value, memory_order_relaxed) + STRIPED_ERROR_MAX;
-	return (uint64_t)most > limit && striped_sum(c) > limit;
-}

@@ -37,7 +37,11 @@ void striped_add(struct striped *c, int64_t delta);
 
 uint64_t striped_sum(const struct striped *c);
 
-/** True if the sum of a gauge is above LIMIT. Reads the stripes only if it is close. */
-bool striped_exceeds(const struct striped *c, uint64_t limit);
+/** The sum of a gauge is no higher. Reads no stripe. */
+static inline uint64_t striped_bound(const struct striped *c)
+{
+	int64_t total = atomic_load_explicit(&c->total.value, memory_order_relaxed);
+	return (uint64_t)MAX(total, (int64_t)0) + STRIPED_ERROR_MAX;
+}
 
 #endif

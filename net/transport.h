@@ -45,7 +45,7 @@ bool transport_is_loopback(const struct transport *t);
 void transport_init_tcp(struct transport *t, int fd);
 
 /**
- * Fills the parts, which have TRANSPORT_ROOM_MIN bytes together, in order. *ret_size is set with TRANSPORT_OK only and is
+ * Fills the parts, which with TLS have TRANSPORT_ROOM_MIN bytes together, in order. *ret_size is set with TRANSPORT_OK only and is
  * at least 1 then.
  */
 static inline enum transport_result transport_read(struct transport *t, const struct iovec *parts, int count,

@@ -9,10 +9,12 @@
 #include "base/types.h"
 
 /* Sizes of requests, in bytes. */
-#define KEY_SIZE_MAX             4096u
-#define VALUE_SIZE_DEFAULT_MAX   (1u << 20) /* of a cluster whose map has no limit: one that 0.1.0 formed */
-#define VALUE_SIZE_NEW_MAX       (8u << 20) /* of a new cluster; configurable up to VALUE_SIZE_MAX */
-#define VALUE_SIZE_MAX           (16u << 20)
+#define KEY_SIZE_MAX           4096u
+#define VALUE_SIZE_DEFAULT_MAX (1u << 20) /* of a cluster whose map has no limit: one that 0.1.0 formed */
+#define VALUE_SIZE_NEW_MAX     (8u << 20) /* of a new cluster; configurable up to VALUE_SIZE_MAX */
+#define VALUE_SIZE_MAX         (16u << 20)
+#define MEMORY_TRIFLE_SIZE                                                                                         \
+	4096u /* a value or reply that takes no more than its request, so it never lacks memory */
 #define META_SIZE_MAX            (64u << 10) /* protobuf part of a data frame */
 #define META_SIZE_ADMIN_MAX      (1u << 20)  /* of map, scan and admin frames */
 #define META_SIZE_TXN_MAX        (8u << 20)  /* of a transaction and of its results */

@@ -145,6 +145,8 @@ enum request_wish {
 	WISH_VALIDATED = 4, /* TXN: it only checks one, so even a few checked keys should get no locks */
 };
 
+#define ROOM_ANY UINT32_MAX
+
 /**
  * The fields of a request or result that are not on the wire. Inside a node they reach any shard as a whole (server/shard/parcel.h),
  * so they must not be pointers or slices. They are zero in what a client or another node sent.
@@ -158,6 +160,8 @@ struct msg_local {
 	bool read_held; /* the read has returned a held write. In a result: update.existed is about the one that was replaced */
 	uint16_t read_ms; /* it began at most so long ago; UINT16_MAX: at any time */
 	uint16_t wishes;  /* strong writes: bits of enum request_wish */
+	uint32_t
+		room; /* request: bytes of memory that its sender holds for it (replication/core/room.h), or ROOM_ANY */
 };
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */
@@ -296,7 +300,8 @@ struct msg_result {
 	struct slice message;   /* explains a failure to a person; may be empty */
 	struct version version; /* the origin (record.org) of the value that was read or written */
 	struct slice value;
-	uint32_t value_size;  /* GET with keys_only: the omitted value's size. Nodes of 0.2.0 send the value */
+	uint32_t
+		value_size; /* of what is left out: for keys_only (0.2.0 sends it), or with KV_OVERLOADED for lack of memory */
 	enum value_type type; /* the type that a read or a refused write found, even without the value */
 	uint64_t value_hash;
 	uint64_t expires_ms;

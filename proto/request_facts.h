@@ -104,6 +104,12 @@ static inline size_t request_size(const struct msg_request *r)
 	return r->key.size + r->value.size + txn_size(&r->txn);
 }
 
+/** The memory that the request of RESULT has lacked (replication/core/room.h); 0 if that is not why it has ended. */
+static inline uint32_t result_lacked_size(const struct msg_result *result)
+{
+	return result->status == KV_OVERLOADED && !result->in_doubt ? result->value_size : 0;
+}
+
 /** What the default deadline grows by for R, whose value or transaction may be large. 0 for a small one. */
 static inline uint32_t request_extra_ms(const struct msg_request *r)
 {

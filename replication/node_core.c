@@ -23,7 +23,7 @@
 #include "replication/cluster/relocation.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
-#include "replication/core/read_room.h"
+#include "replication/core/room.h"
 #include "replication/core/setback.h"
 #include "replication/core/timer.h"
 #include "replication/explain.h"
@@ -223,7 +223,6 @@ struct node_core *node_core_new(const struct core_config *config)
 	held_init(core);
 	losers_init(core);
 	feed_init(core);
-	read_rooms_init(core);
 	txns_init(core);
 	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
 	core->slots->cache.other_bytes = &core->page_cache->pages.bytes;
@@ -286,7 +285,6 @@ void node_core_free(struct node_core *core)
 	index_cleanup_release(core);
 	ranges_release(core);
 	listings_release(core);
-	KV_ASSERT(read_rooms_memory(core) == 0);
 	index_build_release(core);
 	catalog_calls_release(core);
 	catalog_copy_release(core);
@@ -544,6 +542,26 @@ bool node_core_holds(const struct node_core *core, uint16_t partition)
 	return core->map && core_holds_whole(core, partition);
 }
 
+struct core_memory node_core_memory(const struct node_core *core)
+{
+	const struct slots *slots = core->slots;
+	return (struct core_memory){
+		.operations = core->op_bytes,
+		.transactions = core->txns->bytes + core->txns->page_bytes,
+		.writes = core->write_bytes + slots->parked_bytes,
+		.history = slots->count * SLOT_SIZE_ESTIMATE + slots->memory_bytes + core->rescues->bytes +
+			   core->turns->bytes,
+	};
+}
+
+/** Without memory for their history, the oldest keys go early. */
+static size_t slots_allowed(const struct node_core *core)
+{
+	if (core_has_room(core, USE_HISTORY, /* size= */ 0))
+		return core->config.slots_max;
+	return MIN(MAX(core->slots->count / 8 * 7, (size_t)SLOTS_MIN), (size_t)core->config.slots_max);
+}
+
 bool node_core_is_holding(const struct node_core *core) { return !held_store_is_empty(core); }
 
 bool node_core_clock_is_off(const struct node_core *core) { return detector_clock_is_off(core); }
@@ -682,7 +700,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	quotas_tick(core);
 	census_tick(core);
 	feed_tick(core);
-	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
+	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : slots_allowed(core));
 	turns_sweep(core);
 }
 

@@ -101,6 +101,13 @@ uint32_t node_core_partitions(const struct node_core *core);
 /** True if the map makes this node a replica of PARTITION, and not only the target of its move. */
 bool node_core_holds(const struct node_core *core, uint16_t partition);
 
+/** What the core holds besides its caches, in bytes. The host charges it, and core_config.has_room answers by it. */
+struct core_memory {
+	size_t operations, transactions, writes, history;
+};
+
+struct core_memory node_core_memory(const struct node_core *core);
+
 /** True while the core may have held writes. The host notes it before it carries out a step's actions (node_event.holders). */
 bool node_core_is_holding(const struct node_core *core);
 

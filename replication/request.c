@@ -13,6 +13,7 @@
 #include "replication/cluster/move_status.h"
 #include "replication/cluster/prediction.h"
 #include "replication/core/actions.h"
+#include "replication/core/room.h"
 #include "replication/core/setback.h"
 #include "replication/explain.h"
 #include "replication/feed/feed.h"
@@ -247,8 +248,9 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 		*ret_text = "the node has just started and is waiting for its clock; try again shortly";
 		return KV_NOT_READY;
 	}
-	if (BUGGIFY(core, overloaded) || core->op_count >= core->config.ops_max || core->op_bytes >= OP_BYTES_MAX ||
-	    core->write_bytes >= WRITE_BYTES_MAX) {
+	if (BUGGIFY(core, overloaded) || core->op_count >= core->config.ops_max ||
+	    (m->request.forwarded &&
+	     !request_has_room(core, /* room= */ 0, /* is_remote= */ true, m->request.value.size))) {
 		*ret_text = "too many requests in flight on this node; slow down or use another node";
 		return KV_OVERLOADED;
 	}

@@ -5,6 +5,7 @@ server_sources = files(
 config_sources = []
 http_request_sources = []
 resp_syntax_sources = []
+budget_sources = []
 resp_engine_sources = []
 # Lowest first; tests/lint/layers.py says which may use which.
 subdir('sys')
@@ -33,16 +34,20 @@ http_request_dep = declare_dependency(link_with: http_request_lib, dependencies:
 resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: resp_dep)
 resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: resp_dep)
 
+# budget_dep: the account of memory.
+budget_lib = static_library('budget', budget_sources, include_directories: root_inc, dependencies: [proto_dep, threads_dep])
+budget_dep = declare_dependency(link_with: budget_lib, dependencies: [base_dep, proto_dep, threads_dep])
+
 # resp_engine_dep: the part of the Redis port that the simulator runs.
-resp_engine_deps = [base_dep, proto_dep, replication_dep, threads_dep]
+resp_engine_deps = [base_dep, budget_dep, proto_dep, replication_dep, threads_dep]
 resp_engine_lib = static_library('resp_engine', resp_engine_sources, include_directories: root_inc, dependencies: resp_engine_deps)
 resp_engine_dep = declare_dependency(link_with: resp_engine_lib, dependencies: resp_engine_deps)
 
 # script_dep: the pool of script processes alone, for its tests and its fuzzer.
 script_lib = static_library('script', script_sources, include_directories: root_inc,
   c_args: '-DKVD_LIBEXEC_DIR="@0@"'.format(get_option('prefix') / script_directory),
-  dependencies: [base_dep, event_dep, md_dep])
-script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, event_dep, md_dep])
+  dependencies: [base_dep, budget_dep, event_dep, md_dep])
+script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, budget_dep, event_dep, md_dep])
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, backup_dep, health_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,

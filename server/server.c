@@ -403,7 +403,8 @@ enum kv_status server_open(struct server *s, const struct config *config, bool m
 	s->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	KV_ASSERT(s->wake_fd >= 0);
 	settings_init(&s->settings, config, apply_settings, s);
-	atomic_store(&s->budget.limit, config->limits_memory);
+	budget_init(&s->budget, config->limits_memory);
+	s->memory_bound = memory_bound_of(config);
 	s->connections_wanted = config->limits_connections;
 	s->connections_max = raise_descriptor_limit(config->limits_connections, &s->open_files_max);
 	enum kv_status status = open_steps(s, moved, err);
@@ -491,6 +492,7 @@ void server_start(struct server *s, bool form)
 		 L_STR("client", s->client_door.address), L_STR("peer", s->peer_door.address),
 		 L_STR("http", s->http_door.address[0] ? s->http_door.address : "off"),
 		 L_STR("data_dir", s->config->node_data_dir), L_U64("shards", s->shard_count),
+		 L_U64("memory_bound_mib", memory_bound_size(&s->memory_bound, &s->budget) >> 20),
 		 L_STR("encrypted", store_rocks_is_encrypted(s->store) ? "yes" : "no"),
 		 L_U64("epoch", s->in_cluster ? s->map.epoch : 0));
 	if (form && !s->in_cluster)
@@ -638,6 +640,7 @@ void server_close(struct server *s)
 	progress_free(s->progress);
 	overview_free(s->overview);
 	resp_port_free(s->resp);
+	KV_VERIFY_ASSERT(budget_used(&s->budget) == 0);
 	audit_free(s->audit);
 	peer_gate_free(s->peer_gate);
 	tls_free(s->tls);

@@ -174,6 +174,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->open_files_max = survey_counter(answer, "open_files_max");
 	n->connections = survey_counter(answer, "connections");
 	n->connections_max = survey_counter(answer, "connections_max");
+	n->memory_bound_bytes = survey_counter(answer, "memory_bound_bytes");
+	n->machine_memory_bytes = survey_counter(answer, "machine_memory_bytes");
 	n->connections_wanted = survey_counter(answer, "connections_wanted");
 	n->hints_overflowed = growth(before, answer, "hints_overflowed");
 	n->held_writes = survey_counter(answer, "held_writes");

@@ -62,6 +62,7 @@ static const struct rule rules[] = {
 	{"config.refused", DOCTOR_WARNING, "the node will fail to start with this file", check_config},
 	{"script.missing", DOCTOR_WARNING,
 	 "Lua scripts fail there, and with them most job queues and locks on the Redis port", check_script_program},
+	{"memory.small", DOCTOR_WARNING, "under load, the kernel may kill the node", check_memory},
 	{"files.limit", DOCTOR_WARNING, "connections beyond that limit are refused", check_files},
 	{"connections.limit", DOCTOR_WARNING, "at the limit, applications cannot connect", check_connections},
 	{"copies.few", DOCTOR_NOTE, "if a node fails, its keys are lost or have no quorum for strong writes",

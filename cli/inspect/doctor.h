@@ -108,6 +108,7 @@ struct doctor_node {
 	bool lacks_script_program;
 	bool met_foreign; /* a node of another cluster, lately */
 
+	uint64_t memory_bound_bytes, machine_memory_bytes;
 	uint64_t open_files_max, connections, connections_max, connections_wanted;
 
 	uint64_t hints_pending;    /* on all others, for it */

@@ -539,6 +539,22 @@ void check_cache(const struct doctor_survey *s, const struct rule *rule, struct 
 	}
 }
 
+void check_memory(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->memory_bound_bytes <= n->machine_memory_bytes)
+			continue;
+
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "the settings of %s allow it ", n->name);
+		text_append_size(&f->what, n->memory_bound_bytes);
+		buf_append_str(&f->what, " of memory, but its machine or container has ");
+		text_append_size(&f->what, n->machine_memory_bytes);
+		buf_printf(&f->next, "give %s more memory, or lower limits.memory, the caches or shards", n->name);
+	}
+}
+
 void check_files(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)

@@ -28,7 +28,7 @@ struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, co
 doctor_check check_majority, check_down, check_crash_loop, check_reach, check_ready, check_links, check_foreign,
 	check_versions, check_clocks, check_cpu, check_link_speed, check_disk_speed, check_compactions,
 	check_damage, check_insecure, check_encryption, check_certificate, check_keep, check_test_settings,
-	check_waiting_settings, check_config, check_files, check_script_program, check_connections,
+	check_waiting_settings, check_config, check_files, check_memory, check_script_program, check_connections,
 	check_background, check_background_wait, check_cache;
 
 /* cli/inspect/doctor_cluster.c */

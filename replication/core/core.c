@@ -38,7 +38,7 @@ hlc_t core_gc_horizon(const struct node_core *core)
 
 bool core_yields(const struct node_core *core)
 {
-	return core->op_count > core->config.ops_max / 4 || core->write_bytes > WRITE_BYTES_MAX / 8;
+	return core->op_count > core->config.ops_max / 4 || core->write_bytes > WRITE_BYTES_BUSY;
 }
 
 static hlc_t end_of_millisecond(hlc_t time) { return hlc_from_ms(hlc_ms(time) + 1) - 1; }

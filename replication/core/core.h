@@ -56,7 +56,6 @@ struct local_msg {
 	X(index_build, index_build)                                                                                \
 	X(due, due)                                                                                                \
 	X(listings, listings)                                                                                      \
-	X(read_rooms, rooms)                                                                                       \
 	X(ranges, ranges)                                                                                          \
 	X(index_cleanup, tidy)                                                                                     \
 	X(slots, slots)                                                                                            \

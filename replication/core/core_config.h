@@ -22,6 +22,16 @@ struct initial_cluster {
 	struct slice admin, admin_hash; /* its first user, whoever forms it; an empty hash: users are disabled */
 };
 
+/** What a core wants memory for (room.h). */
+enum core_use {
+	USE_CLIENT,    /* the values of a client's request */
+	USE_OPERATION, /* of one that a node has sent, for its client or its transaction */
+	USE_LOCK_WAIT, /* a write's value, while it waits for a lock whose holder may need USE_OPERATION */
+	USE_PAGES,     /* all that one command holds of collections */
+	USE_STORE,     /* a value for the disk */
+	USE_HISTORY,   /* what replicas remember of recent writes */
+};
+
 /** What a core is told once. Slices and the map are copied. */
 struct core_config {
 	uint64_t seed;  /* of the core's own random numbers */
@@ -66,6 +76,10 @@ struct core_config {
 	uint64_t buggify_seed;  /* simulations only: unlikely paths are taken now and then; 0 = never */
 	uint64_t restless;      /* simulations only: partitions below 64, by bit, whose rows change without need */
 	uint32_t fresh_indexes; /* simulations only: node indexes are reused from so many on; 0: NODES_MAX */
+
+	/* True if the core may hold SIZE bytes for USE. It may look at node_core_memory. NULL: always. */
+	bool (*has_room)(void *host, enum core_use use, size_t size);
+	void *host;
 
 	bool one_read;                      /* makes and takes offers (replica/offer.h) */
 	struct digest_secret digest_secret; /* for that: random at each start, and the same for all cores */

@@ -40,10 +40,9 @@
 #define HINT_AGE_MS       (3u * 3600u * 1000u)
 
 /* Limits of one shard's core. */
-#define OPS_MAX          4096u        /* client operations in flight */
-#define OP_BYTES_MAX     (256u << 20) /* values of client operations in flight */
-#define WRITE_BYTES_MAX  (256u << 20) /* handed to the disk and not durable yet */
-#define UNSYNCED_WAIT_MS 5            /* a write that nobody waits for gathers others */
+#define OPS_MAX          4096u       /* client operations in flight */
+#define WRITE_BYTES_BUSY (32u << 20) /* not durable yet; from then on, background work waits */
+#define UNSYNCED_WAIT_MS 5           /* a write that nobody waits for gathers others */
 #define TICK_US          (10 * USEC_PER_MSEC)
 
 _Static_assert(MOVE_PAGE_SIZE + KEY_SIZE_MAX + (64u << 10) < PAGE_SIZE_MAX - VALUE_SIZE_MAX,

@@ -8,7 +8,6 @@ replication_sources += files(
   'pace.c',
   'page.c',
   'page_loss.c',
-  'read_room.c',
   'setback.c',
   'timeline.c',
 )

@@ -6,7 +6,6 @@
 #define PAGE_CACHE_SHARE     4u           /* the page cache takes up to this part of the record cache's size */
 #define PAGE_LOAD_CALLS      16u          /* reads that one load has in flight */
 #define PAGE_PINNED_MAX      (256u << 20) /* bytes of pages that one write or transaction may read */
-#define PAGE_LOADING_MAX     (512u << 20) /* and that all hold which wait for more on one core */
 #define PAGE_LOAD_SMALL_SIZE (1u << 20)   /* a write that holds no more goes on when memory is short */
 #define PAGE_LISTING_SIZE    (4u << 20)   /* bytes of collections after which a page of a scan or watch ends */
 

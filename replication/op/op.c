@@ -6,6 +6,7 @@
 #include "proto/keyhash.h"
 #include "proto/request_facts.h"
 #include "replication/core/actions.h"
+#include "replication/core/room.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
 #include "replication/model/regions.h"
@@ -81,6 +82,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->read.names_all = r->replies == REPLIES_ALL && op->read.replies == REPLIES_ALL;
 	op->read.by_origin = op->read.names_all;
 	op->no_sync = r->no_sync;
+	op->room = r->local.room;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
 	op->read.urgent = op->read.for_feed && !r->all_buckets;
@@ -550,6 +552,7 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	m->result.message = actions_copy_slice(core->out, slice_str(text));
 	m->result.version = in_doubt ? op->version : VERSION_NONE;
 	m->result.try_other = status == KV_UNAVAILABLE || status == KV_CLOCK;
+	m->result.value_size = op->lacked_size;
 
 	/* A lock may be waiting for any other key. */
 	bool needs_row_only = (op->phase != PHASE_QUEUED || op->paxos.turn) && !op_is_page(op->opcode);
@@ -561,6 +564,32 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 								  needs_row_only ? &op->row : NULL);
 	m->result.busy |= needs_quorum_only && awaits_deciding_replica(core, op, status);
 	op_answer(core, op, m);
+}
+
+bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
+{
+	if (size <= op->best.rec.value.size || op->answered)
+		return false;
+
+	/* Upkeep has its own windows. */
+	if (op_is_internal(op))
+		return false;
+
+	/* A write that may have been applied has to find out. */
+	if (op->paxos.attempt_open || (op->retry && op->opcode != OP_GET))
+		return false;
+
+	/* A put or a delete meets a value only after a conflict, and its node keeps no copy to send again. */
+	if (op->opcode == OP_PUT || op->opcode == OP_DEL)
+		return false;
+
+	if (request_has_room(core, op->room, op->remote, size))
+		return false;
+
+	op->lacked_size = (uint32_t)MIN(size, (size_t)UINT32_MAX);
+	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ false, ROOM_LACKING_TEXT);
+	op_free(core, op);
+	return true;
 }
 
 /** This node's replica, at POSITION, has not confirmed the write. */

@@ -174,6 +174,8 @@ struct op {
 	enum msg_acks acks;
 	bool no_sync; /* an eventual write that is acknowledged before it is durable */
 	bool receipt_wanted;
+	uint32_t room;        /* msg_local.room */
+	uint32_t lacked_size; /* it ends because a value of this size found no room */
 	bool asked_available; /* for the receipt */
 	struct request_id rid;
 	hlc_t t0;
@@ -414,6 +416,9 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m);
 
 /** Answers an error with a text. */
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text);
+
+/** OP is about to hold values of SIZE bytes. True if it has been answered and freed instead (core/room.h). */
+MUST_USE bool op_ends_without_room(struct node_core *core, struct op *op, size_t size);
 
 /** Leaves hints for every replica that is not known to have the value, then frees. */
 void op_finish_write(struct node_core *core, struct op *op);

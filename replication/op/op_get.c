@@ -619,6 +619,8 @@ static void get_advance(struct node_core *core, struct op *op)
 static void get_record_told(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
 {
 	bool told = m->answer.answer == ANSWER_RECORD;
+	if (told && op_ends_without_room(core, op, m->answer.record.value.size))
+		return;
 	if (told && !op_note_record(core, op, position, m)) {
 		if (!op->answered)
 			op_fail(core, op, KV_OVERLOADED, false, "out of memory for the value read");

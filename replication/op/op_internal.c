@@ -2,6 +2,7 @@
 /*
  * Reads for nobody in particular: they bring replicas in step, or make a record stable.
  */
+#include "replication/core/room.h"
 #include "replication/op/op.h"
 
 /** NULL if too much is in flight. */
@@ -9,7 +10,7 @@ static struct op *internal_new(struct node_core *core, uint32_t bucket, struct s
 			       struct op_task task)
 {
 	KV_ASSERT(task.purpose != FOR_CLIENT);
-	if (core->op_count >= core->config.ops_max || core->op_bytes >= OP_BYTES_MAX)
+	if (core->op_count >= core->config.ops_max || !core_has_room(core, USE_OPERATION, /* size= */ 0))
 		return NULL;
 	struct msg m = {.opcode = OP_GET};
 	m.request = (struct msg_request){.bucket = bucket, .key = key, .level = level, .acks = ACKS_ALL};

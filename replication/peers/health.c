@@ -2,6 +2,7 @@
 #include "replication/peers/health.h"
 
 #include "replication/core/core.h"
+#include "replication/core/room.h"
 #include "replication/peers/peers_limits.h"
 
 #define STALL_US (30 * USEC_PER_MSEC) /* a shorter delay of a tick is ordinary scheduling */
@@ -50,7 +51,7 @@ usec_t health_patience_us(const struct node_core *core, usec_t us)
 
 bool health_is_overloaded(const struct node_core *core)
 {
-	return core->op_count >= core->config.ops_max / 2 || core->op_bytes >= OP_BYTES_MAX / 2 ||
-	       core->write_bytes >= WRITE_BYTES_MAX / 2 || core->health->queue_us >= HINT_BUSY_US ||
+	return core->op_count >= core->config.ops_max / 2 || !core_has_room(core, USE_OPERATION, /* size= */ 0) ||
+	       !core_has_room(core, USE_STORE, VALUE_SIZE_MAX) || core->health->queue_us >= HINT_BUSY_US ||
 	       core->health->value >= HEALTH_POOR;
 }

@@ -6,7 +6,6 @@
 #include "proto/scan_merge.h"
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
-#include "replication/core/read_room.h"
 #include "replication/index/index.h"
 #include "replication/model/regions.h"
 #include "replication/op/level.h"
@@ -34,11 +33,10 @@ struct range {
 	const struct session_past
 		*past; /* the operation's: a session's scan can do without some replicas; or NULL */
 	uint8_t failures[NODES_MAX];
-	uint32_t rows;         /* that a round reads: the limit, or more after dead ones */
-	uint32_t dead_rounds;  /* that found no live key; each has moved the request's cursor on */
-	bool overlaid;         /* the first page of each round has this node's held writes */
-	bool building;         /* a node has said that its index is not complete */
-	struct read_room room; /* for pages that wait for those of other nodes */
+	uint32_t rows;        /* that a round reads: the limit, or more after dead ones */
+	uint32_t dead_rounds; /* that found no live key; each has moved the request's cursor on */
+	bool overlaid;        /* the first page of each round has this node's held writes */
+	bool building;        /* a node has said that its index is not complete */
 
 	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
@@ -93,7 +91,6 @@ static void range_free(struct node_core *core, struct range *r)
 	core->ranges->ordered -= is_ordered(r);
 	ilist_remove(&r->link);
 	forget_round(core, r);
-	read_room_release(core, &r->room);
 	arena_release(&r->texts);
 	free(r);
 }
@@ -218,7 +215,6 @@ static void end_round(struct node_core *core, struct range *r)
 		return;
 	}
 	forget_round(core, r);
-	read_room_release(core, &r->room);
 	/* The index of a new cluster is complete within a few ticks. A real build is not worth waiting for. */
 	bool builds = r->building &&
 		      core->now.mono_us >= r->op->started_us + distance_allow_us(core, RANGE_BUILD_WAIT_US, 1);
@@ -464,31 +460,15 @@ static enum kv_status judge_page(const struct node_core *core, const struct rang
 	return m->result.all_buckets == r->request.all_buckets ? KV_OK : KV_UNSUPPORTED;
 }
 
-static void on_room(struct node_core *core, struct read_room *room, bool is_reserved)
-{
-	struct range *r = container_of(room, struct range, room);
-
-	if (is_reserved)
-		begin_round(core, r);
-	else
-		fail(core, r, KV_OVERLOADED, READ_ROOM_FULL_TEXT);
-}
-
-/** The round has to keep its pages until the others come. If they are large and it is not their turn, it drops them and begins again then. */
+/** The round has to keep its pages until the others come, which are probably as large as the LAST. */
 static void keep_pages(struct node_core *core, struct range *r, const struct msg_result *last)
 {
 	size_t size = 0;
 	for (uint32_t i = 0; i < last->item_count; i++)
 		size += last->items[i].key.size + last->items[i].value.size;
 
-	/* The other nodes probably send as much. */
-	size *= r->plan.share_count;
-	if (read_room_is_reserved(&r->room) ||
-	    read_room_reserve(core, &r->room, size, latest_us(core, r->op), on_room))
-		return;
-
-	forget_round(core, r);
-	op_pause(core, r->op, PHASE_SCANNING, r->op->deadline_us);
+	if (op_ends_without_room(core, r->op, size * r->plan.share_count))
+		range_free(core, r);
 }
 
 static void on_page(struct node_core *core, struct core_call *call, const struct msg *m)

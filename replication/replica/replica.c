@@ -5,6 +5,7 @@
 #include "collection/page.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
+#include "replication/core/room.h"
 #include "replication/core/setback.h"
 #include "replication/index/due.h"
 #include "replication/index/index.h"
@@ -486,6 +487,16 @@ static enum replica_answer refuse_row(struct node_core *core, node_id from, cons
 	return COVER_IF(!serves, replica_joining) ? ANSWER_BUSY : 0;
 }
 
+/** False if the requests that wait for the disk have too much memory for REQ to join them. */
+static bool may_keep(const struct node_core *core, node_id from, const struct msg *req)
+{
+	if (core->write_bytes + core->slots->parked_bytes <= WRITE_BYTES_MIN)
+		return true;
+
+	/* This node's coordinator has asked for the memory of its value. */
+	return core_has_room(core, USE_STORE, from == core->self ? 0 : req->replica.record.value_size);
+}
+
 /** What can be refused without knowing the key: 0 if nothing. */
 static enum replica_answer refuse(struct node_core *core, node_id from, const struct msg *req)
 {
@@ -524,7 +535,7 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	if (stores && !tree_takes(core, r->partition))
 		return ANSWER_BUSY;
 	bool damaged = stores && msg_splice_size(r->splice) == 0 && !value_is_whole(&r->record);
-	if (damaged || (stores && core->write_bytes >= WRITE_BYTES_MAX))
+	if (damaged || (stores && !may_keep(core, from, req)))
 		return ANSWER_BUSY;
 	/* A fence is this node's clock: nothing stored may be above it, whatever reading the message itself carried. */
 	if (stores)
@@ -576,7 +587,7 @@ static void load(struct node_core *core, struct slot *slot)
 
 static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
 {
-	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
+	bool room = slot->waiting_count < SLOT_QUEUE_MAX && may_keep(core, from, req);
 	struct parked *p = room ? parked_new(from, arrived_us, req) : NULL;
 	if (!p) {
 		slot->offered = 0;

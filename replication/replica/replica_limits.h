@@ -27,22 +27,24 @@
 
 /* Rescued eventual writes, a core. When the list is full, whatever needs another rescue is answered BUSY. */
 #define RESCUE_ENTRIES_MAX 4096u
-#define RESCUE_BYTES_MAX   (32u << 20)
-#define RESCUE_RUNNING_MAX 64u /* being finished at one time; rows of a page at start */
+#define RESCUE_BYTES_MIN   (1u << 20) /* that it may hold even if the node is short of memory */
+#define RESCUE_RUNNING_MAX 64u        /* being finished at one time; rows of a page at start */
 #define RESCUE_RETRY_US    (100 * USEC_PER_MSEC)
 #define RESCUE_ENDINGS     256u  /* groups of keys for which the last finished write is dated */
 #define RESCUE_CELLS       4096u /* groups of leaves whose doubts are kept apart */
 
 /* Limits of one shard's core. */
-#define UNSYNCED_BYTES_MAX (16u << 20) /* then writes without sync wait for the disk, too */
-#define MEMORY_BYTES_MAX   (64u << 20) /* remembered overwritten copies of all keys */
-#define PARKED_BYTES_MAX   (64u << 20) /* requests that wait for a key's disk read */
-#define SLOTS_MAX          65536u      /* keys with volatile state */
-#define SLOT_VALUE_KEEP    1024u       /* bytes of a value kept in memory beside a promise or memory */
-#define SLOT_VALUES_SHARE  4u          /* larger ones are kept within this part of the record cache's size */
-#define SLOT_QUEUE_MAX     1024u       /* requests waiting for one key's disk read */
-#define SLOT_SPARES_MAX    1024u       /* memory of slots that went, kept for the next */
-#define ANSWER_SPARES_MAX  2048u       /* and of answers that waited for the disk */
+#define WRITE_BYTES_MIN    (256u << 10) /* that may wait for the disk even if the node is short of memory */
+#define UNSYNCED_BYTES_MAX (16u << 20)  /* then writes without sync wait for the disk, too */
+#define MEMORY_BYTES_MAX   (64u << 20)  /* remembered overwritten copies of all keys */
+#define SLOTS_MAX          65536u       /* keys with volatile state */
+#define SLOTS_MIN          2048u        /* that stay when the node is short of memory */
+#define SLOT_SIZE_ESTIMATE 1024u        /* with its key and its record */
+#define SLOT_VALUE_KEEP    1024u        /* bytes of a value kept in memory beside a promise or memory */
+#define SLOT_VALUES_SHARE  4u           /* larger ones are kept within this part of the record cache's size */
+#define SLOT_QUEUE_MAX     1024u        /* requests waiting for one key's disk read */
+#define SLOT_SPARES_MAX    1024u        /* memory of slots that went, kept for the next */
+#define ANSWER_SPARES_MAX  2048u        /* and of answers that waited for the disk */
 
 _Static_assert(LEDGER_VALUE_MAX + KEY_SIZE_MAX < LEDGER_BYTES_MAX / 2, "one entry does not push out all others");
 

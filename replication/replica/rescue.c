@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/core/room.h"
 #include "replication/replica/slot.h"
 #include "schema/stored.h"
 
@@ -161,8 +162,8 @@ static void remove_row(struct node_core *core, struct disk_key key)
 bool rescue_has_room(const struct node_core *core, const struct slot *slot)
 {
 	const struct rescues *all = core->rescues;
-	return (all->entries.count < RESCUE_ENTRIES_MAX && all->bytes < RESCUE_BYTES_MAX) ||
-	       find(all, slot->bucket, slot_key(slot));
+	bool has_memory = all->bytes < RESCUE_BYTES_MIN || core_has_room(core, USE_HISTORY, /* size= */ 0);
+	return (all->entries.count < RESCUE_ENTRIES_MAX && has_memory) || find(all, slot->bucket, slot_key(slot));
 }
 
 uint32_t rescue_save(struct node_core *core, const struct slot *slot, const struct record *rec,

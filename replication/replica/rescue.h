@@ -79,7 +79,7 @@ void rescue_note_common(struct node_core *core, uint16_t partition, usec_t at_us
 /** True if the slot's record has to be saved before NEXT replaces it. */
 bool rescue_is_needed(const struct node_core *core, const struct slot *slot, const struct record *next);
 
-/** False if RESCUE_ENTRIES_MAX or RESCUE_BYTES_MAX leave no room for a write of the slot's key. */
+/** False if RESCUE_ENTRIES_MAX or the memory leave no room for a write of the slot's key. */
 bool rescue_has_room(const struct node_core *core, const struct slot *slot);
 
 /**

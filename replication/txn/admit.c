@@ -140,8 +140,7 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 				  : check_step(core, &r->txn.steps[i], writes, err);
 	if (status != KV_OK)
 		return status;
-	if (core->txns->count >= MAX(core->config.ops_max / TXN_OPS_SHARE, 1u) ||
-	    core->txns->bytes >= TXN_BYTES_MAX)
+	if (core->txns->count >= MAX(core->config.ops_max / TXN_OPS_SHARE, 1u))
 		return error_set(err, KV_OVERLOADED,
 				 "too many transactions in flight on this node; slow down or use another node");
 	return KV_OK;

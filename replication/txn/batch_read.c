@@ -312,16 +312,17 @@ static struct msg *request_for(struct node_core *core, const struct batch_read_s
 
 static bool exists(const struct record *rec) { return !version_is_none(rec->ver) && !rec->tombstone; }
 
-static bool take_value(struct node_core *core, struct steps *steps, uint32_t index, const struct record *rec)
+static bool take_value(struct node_core *core, struct txn *txn, uint32_t index, const struct record *rec)
 {
+	struct steps *steps = &txn->steps;
 	const struct key_value found = {.exists = exists(rec),
 					.version = rec->org,
 					.type = exists(rec) ? rec->type : VALUE_STRING,
 					.expires_ms = exists(rec) ? rec->expires_ms : 0};
 	core_observe(core, rec->ver.hlc);
 
-	/* Strong reads can wait for memory. */
-	if (rec->value.size > 0 && core->txns->bytes >= TXN_BYTES_MAX)
+	/* The strong reads that follow find out how much memory all values need. */
+	if (rec->value.size > 0 && !txn_has_room(core, txn, steps->found_size + rec->value.size))
 		return false;
 
 	return !core_is_ahead(core, rec->ver) && steps_take(core, steps, &steps->keys[index], found, rec->value);
@@ -346,7 +347,7 @@ static enum kv_status take_copy(struct node_core *core, const struct batch_read_
 	if (b->confirms)
 		return held->exists == exists(rec) && version_equal(held->version, rec->org) ? KV_OK : KV_CONFLICT;
 
-	if (key->giver == s && !b->again && !take_value(core, &b->txn->steps, index, rec))
+	if (key->giver == s && !b->again && !take_value(core, b->txn, index, rec))
 		return KV_REFUSED;
 	return KV_OK;
 }
@@ -375,8 +376,6 @@ static enum kv_status take_copies(struct node_core *core, const struct batch_rea
 			return status;
 	}
 
-	if (!validates(b->txn))
-		read_room_count(core, &b->txn->room, b->txn->steps.found_size);
 	return list.in.rest.size == 0 ? KV_OK : KV_CORRUPT;
 }
 

@@ -3,6 +3,7 @@
 
 #include "replication/bucket/quota.h"
 #include "replication/core/page_loss.h"
+#include "replication/core/room.h"
 #include "replication/model/value_delta.h"
 #include "replication/op/reservation.h"
 #include "replication/replica/slot.h"
@@ -541,6 +542,11 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 					.fence = intent.fence};
 	key->found_bytes = found.exists ? (uint32_t)(key->key->size + value.size) : 0;
 	c->pending--;
+	struct txn *first = first_member(c);
+	if (first && value.size > 0 && !txn_has_room(core, first, c->keys->found_size + value.size)) {
+		fail(core, c, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
+		return;
+	}
 	if (!steps_take(core, c->keys, key, found, value)) {
 		fail(core, c, KV_TOO_LARGE, slice_str(steps_found_too_large_text));
 		return;

@@ -2,6 +2,7 @@
 #include "replication/txn/lock_queue.h"
 
 #include "base/mutant.h"
+#include "replication/core/room.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
@@ -328,7 +329,9 @@ static struct lock_queue_waiter waiter_of(const struct node_core *core, const st
 bool lock_queue_turns_away(struct node_core *core, struct op *op)
 {
 	uint32_t room = MAX(core->config.ops_max / TXN_OPS_SHARE, 1u);
-	if (core->op_count + room <= core->config.ops_max && core->op_bytes < OP_BYTES_MAX / 2)
+	size_t size = blob_slice(op->write.value).size + op->best.rec.value.size;
+	bool has_memory = size <= MEMORY_TRIFLE_SIZE || core_has_room(core, USE_LOCK_WAIT, size);
+	if (core->op_count + room <= core->config.ops_max && has_memory)
 		return false;
 	core->stats.ops_overloaded++;
 	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->paxos.attempt_open,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/page_load.h"
 
+#include "replication/core/room.h"
 #include "replication/model/evaluation.h"
 #include "replication/model/page_limits.h"
 
@@ -52,16 +53,10 @@ static void ask_next(struct node_core *core, struct page_read *read)
 	ask(core, read, /* strong= */ false);
 }
 
-size_t page_loads_memory(const struct node_core *core) { return core->txns->page_bytes; }
-
-void page_loads_allow(struct node_core *core, enum load_room room) { core->txns->load_room = room; }
-
-static bool has_room(const struct txns *all, const struct page_load *load)
+static bool has_room(const struct node_core *core, const struct page_load *load)
 {
-	if (all->page_bytes > PAGE_LOADING_MAX)
-		return false;
-	return all->load_room == LOAD_ROOM_ALL || load->counted <= PAGE_LOAD_SMALL_SIZE || load->set->is_upkeep ||
-	       (all->load_room == LOAD_ROOM_LARGEST && 2 * load->counted >= all->page_bytes);
+	return load->counted <= PAGE_LOAD_SMALL_SIZE || load->set->is_upkeep ||
+	       core_has_room(core, USE_PAGES, load->counted);
 }
 
 /** False if LOAD has ended instead. */
@@ -71,7 +66,7 @@ static bool charge(struct node_core *core, struct page_load *load)
 	if (load->set->pinned.bytes > PAGE_PINNED_MAX)
 		finish(core, load, KV_TOO_LARGE,
 		       "a write may read at most 256 MiB of a collection; change fewer items at once");
-	else if (!has_room(core->txns, load))
+	else if (!has_room(core, load))
 		finish(core, load, KV_OVERLOADED,
 		       "too many large commands on collections are in flight on this node; slow down");
 	else

@@ -44,8 +44,4 @@ void page_loads_tick(struct node_core *core);
 /** When the next tick is due for that. */
 usec_t page_loads_due_us(const struct node_core *core);
 
-/** For the host, between steps: the bytes that all loads hold, and which of the large ones may go on. The others get KV_OVERLOADED. */
-size_t page_loads_memory(const struct node_core *core);
-void page_loads_allow(struct node_core *core, enum load_room room);
-
 #endif

@@ -2,6 +2,7 @@
 #include "replication/txn/snapshot.h"
 
 #include "base/mutant.h"
+#include "replication/core/room.h"
 #include "replication/txn/batch_read.h"
 #include "replication/txn/commit_queue.h"
 
@@ -38,7 +39,6 @@ static batch_read_fn on_confirmed;
 void snapshot_free(struct node_core *core, struct txn *txn)
 {
 	batch_read_free(core, txn);
-	read_room_release(core, &txn->room);
 	if (!txn->snapshot)
 		return;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
@@ -110,14 +110,18 @@ static void answer(struct node_core *core, struct txn *txn)
 	txn_answer(core, txn, &txn->response);
 }
 
-static void on_room(struct node_core *core, struct read_room *room, bool is_reserved)
+/** The values count from now on, so that other reads see them coming. */
+static void fetch_values(struct node_core *core, struct txn *txn)
 {
-	struct txn *txn = container_of(room, struct txn, room);
+	size_t size = txn->snapshot->size;
+	if (!txn_has_room(core, txn, size)) {
+		txn_give_up(core, txn, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
+		return;
+	}
 
-	if (is_reserved)
-		begin_round(core, txn);
-	else
-		txn_give_up(core, txn, KV_OVERLOADED, slice_str(READ_ROOM_FULL_TEXT));
+	txn->size += size;
+	core->txns->bytes += size;
+	begin_round(core, txn);
 }
 
 static bool is_stable(const struct txn *txn)
@@ -154,11 +158,8 @@ static void turn_to_locks(struct node_core *core, struct txn *txn)
 
 static void end_round(struct node_core *core, struct txn *txn)
 {
-	const struct txn_snapshot *s = txn->snapshot;
-
 	if (measures(txn)) {
-		if (read_room_reserve(core, &txn->room, s->size, txn->deadline_us, on_room))
-			begin_round(core, txn);
+		fetch_values(core, txn);
 	} else if (is_stable(txn)) {
 		answer(core, txn);
 	} else if (reads_on(txn)) {

@@ -6,7 +6,7 @@
  * stored. Otherwise the transaction locks them (commit_queue.h), or, where a bucket is not confirmed yet, reads on until two rounds agree.
  *
  * The first round asks only for versions and sizes. So a transaction whose values are too large ends before any has travelled, and
- * any other reserves its memory (read_room.h) before the second round fetches them.
+ * any other asks for its memory (core/room.h) before the second round fetches them.
  *
  * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary. If it leaves keys unsettled, only those are read
  * strongly. It stands for the first round of the others, and one more batch read confirms them in each later round.

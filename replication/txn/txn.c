@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proto/request_flags.h"
 #include "replication/core/actions.h"
+#include "replication/core/room.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
 #include "replication/op/paxos/turn.h"
@@ -91,12 +92,23 @@ void txn_answer_as_decided(struct node_core *core, struct txn *txn, const struct
 	txn_answer(core, txn, &response);
 }
 
+bool txn_has_room(struct node_core *core, struct txn *txn, size_t size)
+{
+	/* Nobody would send a flush or a sweep again. */
+	if (txn->done || request_has_room(core, txn->room, txn->from != NODE_NONE, size))
+		return true;
+
+	txn->lacked_size = (uint32_t)size;
+	return false;
+}
+
 void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status, struct slice text)
 {
 	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
 	m->result.status = status;
 	m->result.message = actions_copy_slice(core->out, text);
 	m->result.try_other = status == KV_UNAVAILABLE;
+	m->result.value_size = status == KV_OVERLOADED ? txn->lacked_size : 0;
 	m->result.in_doubt = txn->writes && (txn->retry || status == KV_IN_DOUBT);
 	m->result.busy = op_was_only_delayed(core, status, txn->started_us, txn->deadline_us, /* row= */ NULL);
 	core->stats.txn_given_up += !txn->done;
@@ -226,6 +238,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	if (request_validates(m))
 		steps_spare_values(&txn->steps);
 	txn->wishes = r->local.wishes;
+	txn->room = r->local.room;
 	txn->is_apart = r->apart;
 	txn->steps.typed = r->typed;
 	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;

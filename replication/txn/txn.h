@@ -10,7 +10,6 @@
 #ifndef KV_REPLICATION_TXN_TXN_H
 #define KV_REPLICATION_TXN_TXN_H
 
-#include "replication/core/read_room.h"
 #include "replication/op/chain.h"
 #include "replication/txn/call.h"
 #include "replication/txn/steps.h"
@@ -48,7 +47,9 @@ struct txn {
 	struct chain_member chain;
 	unsigned wishes; /* enum request_wish */
 	struct steps steps;
-	size_t size; /* of the request; it counts in txns->bytes */
+	size_t size; /* of the request, and of the values that it has set out to fetch; it counts in txns->bytes */
+	uint32_t room;        /* msg_local.room */
+	uint32_t lacked_size; /* of the values for which txn_has_room has last found none */
 
 	struct txn_name name; /* without an attempt */
 	struct version dead;  /* its record rules out the attempts up to this one */
@@ -63,7 +64,6 @@ struct txn {
 	struct core_call delegation;   /* while another node has it */
 	struct txn_snapshot *snapshot; /* while it reads without locks */
 	struct batch_read *batch_read; /* before that */
-	struct read_room room;         /* for the values of both */
 	struct ilink queue_link;       /* in a line, or among the members of a commit */
 	struct txn_commit *commit;     /* of which it is a member */
 	struct core_timer deadline;    /* in a line or a group; while it is delegated, the next check */
@@ -78,6 +78,9 @@ static inline struct txn *txn_of_queue(struct ilink *link)
 
 /** Coordinates TXN, which writes, on this core. */
 void txn_run(struct node_core *core, struct txn *txn);
+
+/** True if TXN may hold values of SIZE bytes in all. Otherwise it should give up with KV_OVERLOADED (core/room.h). */
+MUST_USE bool txn_has_room(struct node_core *core, struct txn *txn, size_t size);
 
 /** A request ID that belongs to this node. */
 struct request_id txn_private_id(struct node_core *core);

@@ -10,7 +10,6 @@
 #define TXN_FOUND_MAX        VALUE_SIZE_MAX /* of the values that one transaction looks at */
 #define TXN_MADE_MAX         (64u << 20)    /* of the values that its steps make, one after the other */
 #define TXN_OPS_SHARE        4u             /* a core runs one for so many operations that it may have */
-#define TXN_BYTES_MAX        (128u << 20)   /* of all that a core runs */
 #define TXN_UNAVAILABLE_MAX  4u             /* times that a key has no quorum, until a request gives up */
 #define TXN_WOUND_US                                                                                               \
 	(5 * USEC_PER_MSEC) /* a lock may keep an older transaction waiting, plus half of TXN_LOCK_TRIPS */

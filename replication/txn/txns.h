@@ -6,7 +6,6 @@
  *   txn.h            a client's request; admit.h checks it, steps.h computes it, response.h stores its result
  *   delegate.h       passes it to another region, if its keys are contended
  *   snapshot.h       reads its keys without locks, if it only reads; batch_read.h is its fast path, and batch_serve.h answers that
- *   read_room.h      makes large snapshots take turns with the memory
  *   commit_queue.h   makes groups of the requests that wait for the same keys on this core
  *   commit.h         locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
  *   lock_plan.h      spares it the locks that are not worth their cost
@@ -54,10 +53,9 @@ struct txns {
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks, deleters;
-	uint32_t count;    /* the number of running transactions */
-	uint64_t bytes;    /* the size of the values kept by them and by the release of their locks */
-	size_t page_bytes; /* the memory held by page loads and their commands */
-	enum load_room { LOAD_ROOM_ALL, LOAD_ROOM_LARGEST, LOAD_ROOM_NONE } load_room; /* see page_load.h */
+	uint32_t count;               /* the number of running transactions */
+	uint64_t bytes;               /* the size of the values kept by them and by the release of their locks */
+	size_t page_bytes;            /* the memory held by page loads and their commands */
 	struct ilist sliced;          /* of the loads that wait to run a slice, oldest first */
 	uint64_t batch_failures;      /* batch reads in a row that asked other cores in vain */
 	uint64_t validation_failures; /* the same for those of commits */

@@ -27,10 +27,13 @@
 #define WIDE(...) KEY_(CONFIG_CLUSTER, __VA_ARGS__)
 #define MIB       ((uint64_t)1 << 20)
 
-/* The largest storage.record_cache_size that the machine's memory leads to. */
-#define READERS_MAX      64
-#define READERS_PER_CORE 4 /* they mostly wait for the disk */
-#define RECORD_CACHE_MAX (16384 * MIB)
+#define READERS_MAX       64
+#define READERS_MIN       4
+#define MEMORY_PER_READER (128 * MIB)
+#define MEMORY_PER_SHARD  (256 * MIB)
+#define SMALL_MEMORY      (512 * MIB)   /* below that, the smallest limits.memory takes more than its share */
+#define READERS_PER_CORE  4             /* they mostly wait for the disk */
+#define RECORD_CACHE_MAX  (16384 * MIB) /* of the default */
 
 /* Keys of one section stand together. */
 static const struct config_key keys[] = {
@@ -110,7 +113,7 @@ static const struct config_key keys[] = {
 	    "without TLS, nodes on different machines need it ([peer port](security.md#the-peer-port))"),
 	KEY("", "shards", CONFIG_COUNT, "0", 0, SHARDS_MAX, shards,
 	    "Number of request threads, up to 64; each owns a share of the partitions. 0 means 1 on "
-	    "up to 4 cores, otherwise half the cores, at most 16. Container CPU limits are respected"),
+	    "up to 4 cores, otherwise half the cores, at most 16, and at most one for each 256MiB of memory. Container limits are respected"),
 	KEY("", "insecure", CONFIG_BOOL, "false", 0, 0, insecure,
 	    "Allow unencrypted connections on addresses other than loopback"),
 	KEY("tls", "ca_file", CONFIG_TEXT, "", 0, 3072, tls_ca_file,
@@ -149,7 +152,7 @@ static const struct config_key keys[] = {
 	    "Size above which a collection is split into pages, and the size of those pages, up to 1MiB. "
 	    "0B keeps each collection in one value"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
-	     "Total memory for connection buffers, waiting requests and links to other nodes, at least 64MiB. "
+	     "[Memory](overload.md#memory) for requests, replies, scripts and links to other nodes, at least 64MiB. "
 	     "The default is at most an eighth of the machine's or container's memory"),
 	LIVE("limits", "hints", CONFIG_COUNT, "1000000", 1, HINT_KEYS_MAX, limits_hints,
 	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
@@ -172,7 +175,7 @@ static const struct config_key keys[] = {
 	KEY("storage", "record_cache_size", CONFIG_SIZE, "0B", 0, MIB << 20, storage_record_cache_size,
 	    "Size of the cache of recently used records, which bypasses the storage engine. A record "
 	    "takes about 170 bytes plus its key and value. Values are evicted first, because writes "
-	    "need only the metadata. 0B means an eighth of the machine's memory, up to "
+	    "need only the metadata. 0B means an eighth of the machine's memory (a sixteenth below 512MiB), up to "
 	    "16GiB, and at most half of `storage.memory` less `storage.cache_size` and 16MiB. 1B "
 	    "disables the cache"),
 	LIVE("storage", "one_read", CONFIG_BOOL, "true", 0, 0, storage_one_read,
@@ -181,7 +184,7 @@ static const struct config_key keys[] = {
 	KEY("storage", "write_buffer_size", CONFIG_SIZE, "4MiB", 1 * MIB, 4096 * MIB, storage_write_buffer_size,
 	    "Size at which a write buffer (memtable) is flushed to a file, 1MiB to 4GiB. It is "
 	    "flushed sooner if `storage.memory` requires, and may grow to 32MiB "
-	    "while large values are overwritten quickly"),
+	    "while large values are overwritten quickly. The default is smaller with less than 512MiB of memory"),
 	KEY("storage", "compression", CONFIG_COMPRESSION, "lz4", 0, 0, storage_compression,
 	    "lz4 or zstd, for the blocks of table files. zstd uses a third less disk space and twice the CPU during compaction. A "
 	    "change applies to files written afterwards"),
@@ -192,7 +195,7 @@ static const struct config_key keys[] = {
 	    "[Secret file](#secret-files) with the key that encrypts stored values: 64 hexadecimal digits. "
 	    "Convert an existing node with `kvd --encrypt`"),
 	KEY("storage", "reader_threads", CONFIG_COUNT, "0", 0, READERS_MAX, storage_reader_threads,
-	    "Number of threads for clients' disk reads and scans, up to 64. 0 means four for each core, and at least 8. "
+	    "Number of threads for clients' disk reads and scans, up to 64. 0 means four for each core, and at least 8, but beyond four only one for each 128MiB of memory. "
 	    "Background scans have a quarter as many of their own"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
 	     "Minimum time to keep tombstones before reclaiming their space, 1s to "
@@ -316,7 +319,8 @@ uint64_t config_record_cache(const struct config *c)
 {
 	if (c->storage_record_cache_size)
 		return c->storage_record_cache_size;
-	uint64_t size = MIN(machine_memory() / 8, RECORD_CACHE_MAX);
+	uint64_t memory = machine_memory();
+	uint64_t size = MIN(memory / (memory < SMALL_MEMORY ? 16 : 8), RECORD_CACHE_MAX);
 	uint64_t left = c->storage_memory - MIN(c->storage_memory, c->storage_cache_size + STORAGE_WRITES_MIN);
 	return c->storage_memory ? MIN(size, left / 2) : size;
 }
@@ -367,19 +371,24 @@ static void fit_memory(struct config *c)
 	uint64_t memory = machine_memory();
 	fit_default(c, offsetof(struct config, limits_memory), memory / 8);
 	fit_default(c, offsetof(struct config, storage_cache_size), memory / 16);
+	fit_default(c, offsetof(struct config, storage_write_buffer_size), memory / 128);
 }
 
 static void fill_automatic(struct config *c)
 {
 	if (c->sources[config_find(slice_str("tls.redis_client_auth")) - keys] == CONFIG_DEFAULT)
 		c->tls_redis_client_auth = c->tls_client_auth;
-	if (c->shards == 0) {
-		uint64_t cores = machine_cores();
-		c->shards = cores <= 4 ? 1 : MIN(cores / 2, (uint64_t)16);
-	}
+
+	uint64_t cores = machine_cores(), memory = machine_memory();
+	if (c->shards == 0)
+		c->shards =
+			cores <= 4 ? 1
+				   : MIN(MIN(cores / 2, (uint64_t)16), MAX(memory / MEMORY_PER_SHARD, (uint64_t)1));
+
+	uint64_t readers_max = MIN(MAX(memory / MEMORY_PER_READER, (uint64_t)READERS_MIN), (uint64_t)READERS_MAX);
 	if (c->storage_reader_threads == 0)
-		c->storage_reader_threads =
-			MIN(READERS_PER_CORE * MAX((uint64_t)machine_cores(), (uint64_t)2), (uint64_t)READERS_MAX);
+		c->storage_reader_threads = MIN(READERS_PER_CORE * MAX(cores, (uint64_t)2), readers_max);
+
 	if (c->node_name[0] == '\0') {
 		char host[NAME_SIZE_MAX + 1] = "";
 		if (gethostname(host, sizeof host - 1) != 0 || host[0] == '\0' || !config_name_is_valid(host))

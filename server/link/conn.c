@@ -9,30 +9,16 @@
 #include "proto/codec.h"
 #include "proto/opcode.h"
 
-/* Unsent output from which on a connection is not read, and beyond which it is closed when memory is short. */
-enum { OUTPUT_PAUSE = 1 << 20, OUTPUT_FAIR = 64 << 10 };
+enum { OUTPUT_PAUSE = 1 << 20 }; /* unsent output from which on a connection is not read */
 
 #define UNENCODABLE_LOG_INTERVAL_US (10 * USEC_PER_SEC)
 #define UNREAD_LOG_INTERVAL_US      USEC_PER_SEC
 
-bool conn_memory_is_short(const struct conn *c)
-{
-	return budget_passes(c->set->config.budget, 0, budget_limit(c->set->config.budget) / 2);
-}
-
 /* Of a pipeline whose client does not read, the node holds the replies or the commands, whichever are smaller. */
 bool conn_is_backlogged(const struct conn *c)
 {
-	return c->out.size > OUTPUT_PAUSE + c->credit ||
-	       (c->stream && c->out.size > OUTPUT_FAIR && conn_memory_is_short(c));
-}
-
-bool conn_can_afford(const struct conn *c, size_t size)
-{
-	const struct budget *budget = c->set->config.budget;
-	if (c->out.size + size > c->set->config.output_max)
-		return false;
-	return c->out.size + size <= OUTPUT_FAIR || !budget_passes(budget, size, budget_limit(budget) / 4 * 3);
+	return c->out.size > OUTPUT_PAUSE + c->credit || (c->out.size > CONN_OUTPUT_FAIR && c->kind != HELLO_PEER &&
+							  budget_is_full(conn_budget(c), /* size= */ 0));
 }
 
 bool conn_is_paused(const struct conn *c)
@@ -62,7 +48,8 @@ void conn_hold(struct conn *c, bool held)
 
 void conn_update_reading(struct conn *c)
 {
-	bool has_room = !conn_is_paused(c) || (c->awaits_end && !conn_memory_is_short(c));
+	bool has_room = conn_memory_allows_reading(c, !conn_is_paused(c) && !c->ahead) ||
+			(c->awaits_end && !conn_memory_is_short(c->set));
 	bool wanted = c->ahead ? conn_ahead_update(c) : has_room && !c->input_ended;
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;
@@ -126,20 +113,18 @@ void conn_note_progress(struct conn *c)
 		conn_watch(c, c->watch);
 }
 
-/** Accounts for SIZE new bytes of output and closes a connection that takes none. */
+static void charge_output(struct conn *c)
+{
+	budget_settle(conn_budget(c), conn_output_use(c), &c->out_taken, outq_memory(&c->out));
+	c->is_pushed &= c->out.size > 0;
+}
+
 static void output_added(struct conn *c, size_t size)
 {
-	struct conn_set *set = c->set;
 	if (size == 0)
 		return;
-	c->out_taken += size;
-	bool fits = budget_take_always(set->config.budget, size);
-	striped_count(&set->config.stats->frames_sent, 1);
-	if ((!c->stream && c->out.size > set->config.output_max) || (!fits && c->out.size > OUTPUT_FAIR)) {
-		conn_note_overrun(c, fits ? "size" : "limits.memory");
-		conn_close(c);
-		return;
-	}
+	charge_output(c);
+	striped_count(&c->set->config.stats->frames_sent, 1);
 	mark_dirty(c);
 	conn_update_reading(c);
 }
@@ -175,6 +160,13 @@ void conn_send_bytes(struct conn *c, struct slice frame)
 		outq_append(&c->out, frame.data, frame.size);
 		output_added(c, frame.size);
 	}
+}
+
+void conn_send_shared(struct conn *c, struct outq_share *share, struct slice bytes)
+{
+	KV_ASSERT(c->stream && c->state == CONN_OPEN);
+	outq_append_shared(&c->out, share, bytes);
+	mark_dirty(c);
 }
 
 struct buf *conn_output_open(struct conn *c)
@@ -234,7 +226,7 @@ void conn_finish(struct conn *c)
 	if (c->state == CONN_DEAD || c->state == CONN_CLOSING)
 		return;
 	c->state = CONN_CLOSING;
-	conn_give_back_input(c);
+	conn_memory_release(c);
 	conn_ahead_free(c);
 	conn_watch_end(c);
 	mark_dirty(c);
@@ -255,12 +247,11 @@ static void set_writing(struct conn *c, bool writing)
 void conn_flush(struct conn *c)
 {
 	size_t sent;
-	bool may_have_paused = c->out.size > OUTPUT_FAIR;
+	bool may_have_paused = c->out.size > CONN_OUTPUT_FAIR;
 	enum transport_result result = outq_write(&c->out, &c->transport, &sent);
 	if (sent > 0) {
 		striped_count(&c->set->config.stats->bytes_sent, sent);
-		budget_give(c->set->config.budget, sent);
-		c->out_taken -= sent;
+		charge_output(c);
 		c->credit = c->out.size > 0 ? c->credit - MIN(c->credit, sent) : 0;
 		c->stalled = false;
 		conn_note_progress(c);

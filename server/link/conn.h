@@ -7,8 +7,9 @@
  * An idle connection holds no buffer: input is read into one scratch buffer of the shard, and only the part of a frame
  * that has not arrived in full is kept. A round of the loop reads all that has come first, and serves it then.
  *
- * Back-pressure: with `inflight_max` requests unanswered, or much unsent output, the connection is not read. A client that
- * takes no answers is closed when its output passes CONN_OUTPUT_MAX, or after standing still for CONN_STALL_US.
+ * Back-pressure: with `inflight_max` requests unanswered, or much unsent output, the connection is not read. Nor is it while a large request
+ * waits for memory (conn_memory.c). A client that takes no answers is closed after CONN_STALL_US, and after CONN_UNREAD_US if its output
+ * has passed CONN_OUTPUT_MAX or others wait for that memory.
  *
  * A connection with a conn_stream speaks another protocol. It has the same encryption, memory budget and time limits,
  * but no HELLO and no frames: the stream is given the bytes. Its client may write a whole pipeline before it reads, so only the
@@ -28,13 +29,16 @@
 #include "server/link/flow.h"
 #include "server/link/outq.h"
 #include "server/sys/address.h"
-#include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
+#include "server/sys/workspace.h"
 
-#define CONN_SCRATCH_SIZE   ((size_t)256 << 10)  /* read at once */
-#define CONN_ARRIVALS_MAX   64u                  /* reads that wait to be served */
-#define CONN_STALL_US       (30 * USEC_PER_SEC)  /* unsent output without progress */
+#define CONN_SCRATCH_SIZE   ((size_t)256 << 10)                       /* read at once */
+#define CONN_ARRIVALS_MAX   64u                                       /* reads that wait to be served */
+#define CONN_STALL_US       (30 * USEC_PER_SEC)                       /* unsent output without progress */
+#define CONN_UNREAD_US      (1 * USEC_PER_SEC)                        /* the same if it is too much */
+#define CONN_OUTPUT_FAIR    ((size_t)64 << 10)                        /* so much unsent output is never too much */
+#define CONN_WAIT_US        (DEADLINE_DEFAULT_MS * USEC_PER_MSEC / 3) /* for a frame to get memory, until it is refused */
 #define CONN_INPUT_US       (60 * USEC_PER_SEC)  /* for a large frame to arrive, since its memory is set aside, */
 #define CONN_INPUT_SIZE_MIN ((size_t)1 << 20)    /* or for so much more of it */
 #define CONN_LINGER_US      (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
@@ -91,12 +95,16 @@ struct conn {
 	bool held;                        /* by conn_hold */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
-	bool arrived;               /* among the arrivals */
-	bool plain;                 /* said HELLO without encryption, and is counted for it */
-	struct buf in;              /* the beginning of a frame; while reading is paused, whole frames too */
-	size_t need;                /* bytes until `in` can be looked at again */
-	uint64_t skip;              /* bytes of a refused body still to come */
-	size_t in_taken, out_taken; /* from the budget */
+	bool arrived;                    /* among the arrivals */
+	bool plain;                      /* said HELLO without encryption, and is counted for it */
+	struct buf in;                   /* the beginning of a frame; while reading is paused, whole frames too */
+	size_t need;                     /* bytes until `in` can be looked at again */
+	uint64_t skip;                   /* bytes of a refused body still to come */
+	struct workspace space;          /* of a client's input */
+	size_t expected_size, held_size; /* by conn_expect */
+	bool has_consumed;               /* a request has left `in` since `space` was released */
+	size_t in_taken, out_taken;      /* charged: of a peer's input; of the output */
+	bool is_pushed;                  /* its output counts as BUDGET_MESSAGES */
 	struct outq out;
 	struct conn_ahead *ahead; /* stream: input that follows `in`; usually NULL */
 	size_t credit;            /* stream: input consumed while output was waiting, less the output sent */
@@ -104,9 +112,9 @@ struct conn {
 	struct ilink all_link, dirty_link, resume_link, watch_link;
 	struct ilist *watch; /* the time limit that runs, if any */
 	usec_t watched_us;
-	struct ilink input_link; /* while in_taken is not 0 */
+	struct ilink input_link; /* while its input is charged */
 	usec_t input_us;
-	size_t input_size; /* of `in` at that time */
+	size_t input_size; /* of its input at that time */
 	struct flow_in flow;
 };
 
@@ -129,7 +137,7 @@ struct conn_config {
 	struct loop *loop;
 	const struct conn_events *events;
 	void *owner;
-	struct budget *budget;
+	struct workspace_desk *desk; /* of the loop */
 	struct server_stats *stats;
 	struct tls *tls;        /* NULL: connections are not encrypted */
 	bool clients_certified; /* encrypted, clients show a certificate, as nodes do */
@@ -160,7 +168,8 @@ struct conn_set {
 	struct conn_slot *slots; /* private, and all below */
 	uint32_t slot_count, slot_free;
 	struct ilist all, dirty, resume, dead;
-	struct ilist stall_watch, linger_watch, input_watch; /* each in the order of expiry */
+	struct ilist stall_watch, linger_watch; /* each in the order of expiry */
+	struct ilist input_watch;
 	struct conn_silent silent[HELLO_KINDS]; /* by kind: a crowd at one door ends nobody at the other */
 	uint8_t *scratch;
 	size_t filled, shown; /* bytes of it that the arrivals take; that the owner has seen coming */
@@ -168,6 +177,7 @@ struct conn_set {
 	uint32_t arrival_count;
 	struct arena arena; /* of the message being decoded */
 	bool draining;
+	bool reads_little; /* memory is short, so a read must not bring in much of a large request */
 };
 
 void conn_set_init(struct conn_set *set, const struct conn_config *config);
@@ -185,7 +195,7 @@ struct conn *conn_accept_stream(struct conn_set *set, int fd, enum hello_kind ki
 /** The connection that HANDLE was taken from, or NULL if it is closed. */
 struct conn *conn_find(struct conn_set *set, uint64_t handle);
 
-/** Queues a message; it leaves with the next conn_set_flush. May close the connection if it takes no output. */
+/** Queues a message; it leaves with the next conn_set_flush. */
 void conn_send(struct conn *c, const struct msg *msg);
 
 /** The same for a frame encoded elsewhere. */
@@ -202,9 +212,27 @@ void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum 
 void conn_request_began(struct conn *c);
 void conn_request_ended(struct conn *c);
 
-/** For streams: append to the buffer that `open` returns, then call `close`, which may close the connection. */
+/** For streams: append to the buffer that `open` returns, then call `close`. */
 struct buf *conn_output_open(struct conn *c);
 void conn_output_close(struct conn *c);
+
+/** For streams: true if SIZE bytes that its client has not asked for may be queued. Otherwise C, which is too far behind, is closed. */
+MUST_USE bool conn_admit_push(struct conn *c, size_t size);
+
+/** For streams: queues BYTES, which SHARE owns, without a copy. */
+void conn_send_shared(struct conn *c, struct outq_share *share, struct slice bytes);
+
+/**
+ * For streams: the command at the start of what `take` has left has at least EXPECTED_SIZE bytes, and the stream holds HELD_SIZE bytes of
+ * commands that cannot run without further input. Takes effect with the next conn_hold.
+ */
+static inline void conn_expect(struct conn *c, size_t expected_size, size_t held_size)
+{
+	c->expected_size = expected_size;
+	c->held_size = held_size;
+}
+
+static inline struct budget *conn_budget(const struct conn *c) { return c->set->config.desk->budget; }
 
 /** True if the client has closed its side, also while the connection is not read. Asks the kernel. */
 bool conn_has_hung_up(const struct conn *c);
@@ -225,9 +253,6 @@ void conn_wake(struct conn *c);
 bool conn_is_backlogged(const struct conn *c);
 
 static inline size_t conn_unsent_size(const struct conn *c) { return c->out.size; }
-
-/** False if SIZE more bytes of output would pass CONN_OUTPUT_MAX, or take memory that other connections and nodes need. */
-bool conn_can_afford(const struct conn *c, size_t size);
 
 /** True while nothing more may be taken from the connection. */
 bool conn_is_paused(const struct conn *c);
@@ -271,14 +296,33 @@ void conn_flush(struct conn *c);
 /** Internal: the handshake is over, and its time limit with it. */
 void conn_open(struct conn *c);
 
-/** Internal: gives back what was taken from the budget for input. */
-void conn_give_back_input(struct conn *c);
+/** Internal to conn_memory.c: C is new; `in` has grown or shrunk; C takes no more input. */
+void conn_memory_init(struct conn *c);
+void conn_memory_count(struct conn *c);
+void conn_memory_release(struct conn *c);
+
+static inline enum budget_use conn_output_use(const struct conn *c)
+{
+	return c->is_pushed ? BUDGET_MESSAGES : BUDGET_REPLIES;
+}
+
+/** Internal: true if C may be read, as far as memory goes. If it WANTS to be and may not, it is queued for the memory. */
+bool conn_memory_allows_reading(struct conn *c, bool wants);
+
+/** Internal: the bytes that the next read of C may put into a scratch buffer with ROOM. */
+size_t conn_memory_read_size(const struct conn *c, size_t room);
+
+/** Internal: applies the time limits of input, and of output that others wait for. */
+void conn_memory_check_times(struct conn_set *set, usec_t now_us);
+
+/** Internal: answers the request of which a part is kept with KV_OVERLOADED, and skips its rest. */
+void conn_refuse_frame(struct conn *c);
 
 /** Internal: switches the read event on or off. */
 void conn_update_reading(struct conn *c);
 
-/** True if half of the budget is in use, so pipelines get no more of it. */
-bool conn_memory_is_short(const struct conn *c);
+/** True if input has used up its share of the memory, so pipelines get no more of it. */
+bool conn_memory_is_short(const struct conn_set *set);
 
 /** Logs that C is ended for its unread output, because of LIMIT; the same, and counts it. */
 void conn_log_unread(const struct conn *c, const char *limit);

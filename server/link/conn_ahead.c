@@ -6,7 +6,7 @@
  * queued without being executed. When the client reads again, the stream gets one piece of the queue in each round of the loop.
  * The same lets a stream see its client close while a command blocks (conn_await_end).
  *
- * The queue grows until half of the memory budget is in use. If the client then reads nothing for CONN_FULL_US, its pipeline is
+ * The queue grows until input has half of the memory budget. If the client then reads nothing for CONN_FULL_US, its pipeline is
  * cut: the queue and all further input are dropped, so that its write ends. It gets the replies that it is owed, and an error.
  */
 #include "base/clock.h"
@@ -33,7 +33,7 @@ static struct piece *piece_at(struct ilink *link) { return link ? container_of(l
 
 static void piece_free(struct conn *c, struct piece *piece)
 {
-	budget_give(c->set->config.budget, sizeof *piece);
+	budget_refund(conn_budget(c), BUDGET_INPUT, sizeof *piece);
 	free(piece);
 }
 
@@ -106,7 +106,7 @@ bool conn_ahead_update(struct conn *c)
 		a->is_armed = true;
 		loop_timer_set(&a->timer, clock_mono_us() + 1);
 	}
-	if (c->awaits_end && !conn_memory_is_short(c))
+	if (c->awaits_end && !conn_memory_is_short(c->set))
 		return !a->has_ended;
 	return !a->has_ended && (a->is_cut || (c->stalled && !a->is_full && conn_is_backlogged(c)));
 }
@@ -117,10 +117,7 @@ void conn_ahead_add(struct conn *c, const uint8_t *data, size_t size)
 	while (size > 0 && !a->is_cut) {
 		struct piece *piece = piece_at(ilist_last(&a->pieces));
 		if (!piece || piece->size == PIECE_SIZE) {
-			if (!budget_take_client(c->set->config.budget, sizeof *piece)) {
-				cut(c);
-				return;
-			}
+			budget_charge(conn_budget(c), BUDGET_INPUT, sizeof *piece);
 			piece = xcalloc(1, sizeof *piece);
 			ilist_push_back(&a->pieces, &piece->link);
 		}
@@ -129,7 +126,7 @@ void conn_ahead_add(struct conn *c, const uint8_t *data, size_t size)
 		piece->size += part;
 		data += part;
 		size -= part;
-		a->is_full = conn_memory_is_short(c);
+		a->is_full = conn_memory_is_short(c->set);
 		conn_note_progress(c);
 	}
 }
@@ -144,7 +141,7 @@ void conn_ahead_check(struct conn *c, usec_t still_us)
 	if (!conn_is_backlogged(c)) {
 		conn_wake(c); /* others may have freed the memory for which it waits */
 	} else if (c->ahead) {
-		c->ahead->is_full &= conn_memory_is_short(c);
+		c->ahead->is_full &= conn_memory_is_short(c->set);
 		if (c->ahead->is_full && !c->ahead->is_cut && still_us >= CONN_FULL_US)
 			cut(c);
 	} else if (!c->input_ended) {

@@ -9,7 +9,7 @@
 #include "server/link/conn.h"
 #include "server/sys/address.h"
 
-/* Reads a readable connection may do before the others get their turn; input that is not worth a budget entry. */
+/* Reads a readable connection may do before the others get their turn; input that is not worth reading ahead. */
 enum { READS_MAX = 4, SMALL_INPUT = 1024 };
 
 #define HANDSHAKE_LOG_INTERVAL_US (1 * USEC_PER_SEC) /* whoever fails may come again at once */
@@ -142,65 +142,53 @@ static size_t take_one(struct conn *c, const uint8_t *data, size_t size)
 	return c->need;
 }
 
-void conn_give_back_input(struct conn *c)
+/** True if what is kept is the start of one frame, whose header RET gets. */
+static bool awaits_rest(const struct conn *c, struct frame_header *ret)
 {
-	budget_give(c->set->config.budget, c->in_taken);
-	c->in_taken = 0;
-	if (ilink_is_linked(&c->input_link))
-		ilist_remove(&c->input_link);
+	return c->in.size >= FRAME_HEADER_SIZE && decode_header(c, c->in.data, ret) == FRAME_OK &&
+	       c->in.size < frame_size(ret) && c->need == frame_size(ret);
 }
 
-/** Keeps the bytes for later. The memory is the whole frame's, so that the rest is read straight into its place. */
-static bool keep(struct conn *c, const uint8_t *data, size_t size)
-{
-	size_t want = MAX(c->need, c->in.size + size);
-	if (want > SMALL_INPUT && want > c->in_taken) {
-		struct budget *budget = c->set->config.budget;
-		size_t more = want - c->in_taken;
-		if (!(c->kind == HELLO_PEER ? budget_take(budget, more) : budget_take_client(budget, more)))
-			return false;
-		c->in_taken = want;
-		if (!ilink_is_linked(&c->input_link)) {
-			c->input_us = clock_mono_us();
-			c->input_size = 0;
-			ilist_push_back(&c->set->input_watch, &c->input_link);
-		}
-	}
-	buf_reserve(&c->in, want - c->in.size);
-	buf_append(&c->in, data, size);
-	return true;
-}
-
-static void forget_input(struct conn *c)
-{
-	buf_release(&c->in);
-	conn_give_back_input(c);
-}
-
-/** No memory for the frame that begins with what is kept and DATA: refuses the request and skips its body. */
-static void refuse_frame(struct conn *c, const uint8_t *data, size_t size)
+void conn_refuse_frame(struct conn *c)
 {
 	struct frame_header header;
-	size_t have = c->in.size + size;
-	const uint8_t *start = c->in.size ? c->in.data : data;
-	bool known = (c->in.size ? c->in.size : size) >= FRAME_HEADER_SIZE &&
-		     decode_header(c, start, &header) == FRAME_OK;
-	if (!known || have > frame_size(&header)) {
-		conn_send_error(c, 0, 0, KV_OVERLOADED, "out of memory for input buffers; reconnect later");
-		conn_finish(c);
+	if (!awaits_rest(c, &header))
 		return;
-	}
-	c->skip = frame_size(&header) - have;
-	forget_input(c);
+
+	c->skip = frame_size(&header) - c->in.size;
+	buf_release(&c->in);
+	conn_memory_release(c);
 	conn_send_error(c, header.opcode, header.request_id, KV_OVERLOADED,
 			"out of buffer memory for a request of %zu bytes; retry later, or raise limits.memory",
 			frame_size(&header));
 }
 
-static void keep_or_refuse(struct conn *c, const uint8_t *data, size_t size)
+/** Keeps the bytes for later. If the whole request fits, its rest is read into its place. */
+static void keep(struct conn *c, const uint8_t *data, size_t size)
 {
-	if (!keep(c, data, size))
-		refuse_frame(c, data, size);
+	size_t whole_size = MAX(c->need, c->expected_size);
+	bool is_peer = c->kind == HELLO_PEER;
+	bool fits = is_peer ? whole_size <= WORKSPACE_SMALL_SIZE || budget_allows(conn_budget(c), BUDGET_PEER_INPUT)
+			    : workspace_fits(conn_budget(c), WORKSPACE_INPUT, whole_size);
+
+	if (fits && whole_size > c->in.size)
+		buf_reserve(&c->in, whole_size - c->in.size);
+	buf_append(&c->in, data, size);
+	conn_memory_count(c);
+
+	/* A link that waited would hold up its heartbeats. */
+	if (is_peer && !fits)
+		conn_refuse_frame(c);
+}
+
+/** Takes `in` away from C, because a request at its start has been consumed. */
+static struct buf take_kept(struct conn *c)
+{
+	struct buf kept = c->in;
+	c->in = BUF_INIT;
+	c->has_consumed = true;
+	conn_memory_count(c);
+	return kept;
 }
 
 static bool takes_input(const struct conn *c) { return c->state == CONN_HELLO || c->state == CONN_OPEN; }
@@ -219,9 +207,10 @@ static size_t complete_kept(struct conn *c, const uint8_t *data, size_t size)
 	if (done > 0) {
 		/* A limit was lowered meanwhile: what is to be skipped of the frame has come already. */
 		c->skip -= MIN(c->skip, (uint64_t)(c->in.size - done));
-		forget_input(c);
+		struct buf frame = take_kept(c);
+		buf_release(&frame);
 	} else {
-		keep_or_refuse(c, NULL, 0); /* it was the header; now the size is known */
+		keep(c, NULL, 0); /* it was the header; now the size is known */
 	}
 	return taken;
 }
@@ -234,23 +223,20 @@ static void show_coming(struct conn_set *set, const uint8_t *data)
 		set->shown = at + set->config.events->coming(set->config.owner, slice_of(data, set->filled - at));
 }
 
-static bool keep_stream(struct conn *c, const uint8_t *data, size_t size)
+static void keep_stream(struct conn *c, const uint8_t *data, size_t size)
 {
-	c->need = 0; /* a stream does not say how much is missing */
-	if (keep(c, data, size)) {
-		c->need = c->in.size;
-		return true;
-	}
-	conn_send_error(c, 0, 0, KV_OVERLOADED, "the node has reached limits.memory; reconnect later");
-	conn_finish(c);
-	return false;
+	c->need = 0; /* what is missing is not read into its place */
+	keep(c, data, size);
+	c->need = c->in.size;
 }
 
 void conn_show_stream(struct conn *c, const uint8_t *data, size_t size)
 {
 	bool kept = c->in.size > 0;
-	if (c->state != CONN_OPEN || (kept && size > 0 && !keep_stream(c, data, size)))
+	if (c->state != CONN_OPEN)
 		return;
+	if (kept && size > 0)
+		keep_stream(c, data, size);
 	struct slice input = kept ? buf_slice(&c->in) : slice_of(data, size);
 	size_t taken = c->stream->take(c->session, input);
 	if (c->state != CONN_OPEN || (kept && taken == 0))
@@ -259,9 +245,7 @@ void conn_show_stream(struct conn *c, const uint8_t *data, size_t size)
 		c->credit += taken;
 		conn_note_progress(c);
 	}
-	struct buf before = c->in;
-	c->in = BUF_INIT;
-	conn_give_back_input(c);
+	struct buf before = take_kept(c);
 	if (taken < input.size)
 		keep_stream(c, input.data + taken, input.size - taken);
 	buf_release(&before);
@@ -290,7 +274,7 @@ static void process(struct conn *c, const uint8_t *data, size_t size)
 				show_coming(c->set, data);
 			taken = take_one(c, data, size);
 			if (taken == 0) {
-				keep_or_refuse(c, data, size);
+				keep(c, data, size);
 				return;
 			}
 		}
@@ -298,7 +282,7 @@ static void process(struct conn *c, const uint8_t *data, size_t size)
 		size -= taken;
 	}
 	if (takes_input(c) && size > 0)
-		keep_or_refuse(c, data, size);
+		keep(c, data, size);
 }
 
 void conn_resume(struct conn *c)
@@ -307,10 +291,8 @@ void conn_resume(struct conn *c)
 		return;
 	if (c->stream) {
 		conn_show_stream(c, NULL, 0);
-	} else if (!conn_is_paused(c)) { /* again, if a limit was lowered since */
-		struct buf kept = c->in;
-		conn_give_back_input(c);
-		c->in = BUF_INIT;
+	} else if (!conn_is_paused(c) && !awaits_rest(c, &(struct frame_header){0})) {
+		struct buf kept = take_kept(c);
 		process(c, kept.data, kept.size);
 		buf_release(&kept);
 	}
@@ -418,6 +400,8 @@ void conn_set_serve(struct conn_set *set)
 		data += arrival->size;
 	}
 	KV_ASSERT(data == set->scratch + set->filled);
+	if (set->arrival_count > 0)
+		set->reads_little = conn_memory_is_short(set);
 	set->arrival_count = 0;
 	set->filled = set->shown = 0;
 }
@@ -438,8 +422,8 @@ static bool read_once(struct conn *c)
 {
 	struct conn_set *set = c->set;
 	uint8_t *room = set->scratch + set->filled;
-	size_t room_size = CONN_SCRATCH_SIZE - set->filled;
-	KV_ASSERT(room_size >= TRANSPORT_ROOM_MIN);
+	KV_ASSERT(CONN_SCRATCH_SIZE - set->filled >= TRANSPORT_ROOM_MIN);
+	size_t room_size = conn_memory_read_size(c, CONN_SCRATCH_SIZE - set->filled);
 	KV_ASSERT(set->arrival_count < CONN_ARRIVALS_MAX);
 	KV_ASSERT(!c->arrived);
 	bool kept = takes_input(c) && c->in.size > 0;
@@ -488,7 +472,7 @@ void conn_read(struct conn *c)
 	bool more = true;
 	for (int i = 0; more && i < READS_MAX && may_read(c); i++) {
 		more = read_once(c);
-		if (set->arrival_count == CONN_ARRIVALS_MAX || set->filled > CONN_SCRATCH_SIZE / 2)
+		if (more || set->arrival_count == CONN_ARRIVALS_MAX || set->filled > CONN_SCRATCH_SIZE / 2)
 			conn_set_serve(set);
 	}
 }

@@ -83,6 +83,7 @@ struct conn *conn_accept_stream(struct conn_set *set, int fd, enum hello_kind ki
 	c->set = set;
 	c->kind = kind;
 	c->peer = NODE_NONE;
+	conn_memory_init(c);
 	c->handle = (uint64_t)slot->generation << 32 | index;
 	open_transport(set, c, fd, stream != NULL);
 	slot->conn = c;
@@ -130,9 +131,8 @@ void conn_close(struct conn *c)
 	conn_watch(c, NULL);
 	unlink_if_linked(&c->dirty_link);
 	unlink_if_linked(&c->resume_link);
-	unlink_if_linked(&c->input_link);
+	conn_memory_release(c);
 	ilist_remove(&c->all_link);
-	budget_give(set->config.budget, c->in_taken + c->out_taken);
 	uint32_t index = (uint32_t)c->handle;
 	struct conn_slot *slot = &set->slots[index];
 	KV_ASSERT(slot->conn == c);
@@ -154,6 +154,7 @@ static void free_dead(struct conn_set *set)
 			c->stream->free(c->session);
 		buf_release(&c->in);
 		outq_release(&c->out);
+		budget_refund(conn_budget(c), conn_output_use(c), c->out_taken);
 		free(c);
 	}
 }
@@ -218,26 +219,6 @@ static void check_watch(struct conn_set *set, struct ilist *watch, usec_t limit_
 	}
 }
 
-/** Who keeps whole frames because he waits for answers is not slow. */
-static void check_input(struct conn_set *set, usec_t now_us)
-{
-	for (struct ilink *link; (link = ilist_first(&set->input_watch));) {
-		struct conn *c = container_of(link, struct conn, input_link);
-		if (now_us < c->input_us + CONN_INPUT_US)
-			return;
-		bool has_advanced = c->in.size >= c->input_size + CONN_INPUT_SIZE_MIN;
-		if (!has_advanced && !conn_is_paused(c)) {
-			stats_add(&set->config.stats->connections_timed_out, 1);
-			conn_close(c);
-			continue;
-		}
-		ilist_remove(link);
-		c->input_us = now_us;
-		c->input_size = c->in.size;
-		ilist_push_back(&set->input_watch, link);
-	}
-}
-
 static void check_streams(struct conn_set *set, usec_t now_us)
 {
 	for (struct ilink *link = ilist_first(&set->stall_watch); link;
@@ -256,7 +237,7 @@ void conn_set_check_times(struct conn_set *set, usec_t now_us)
 		check_watch(set, &set->silent[kind].watch, HELLO_TIMEOUT_US, now_us, /* counts: */ true);
 	check_watch(set, &set->stall_watch, CONN_STALL_US, now_us, /* counts: */ true);
 	check_watch(set, &set->linger_watch, CONN_LINGER_US, now_us, /* counts: */ false);
-	check_input(set, now_us);
+	conn_memory_check_times(set, now_us);
 	check_streams(set, now_us);
 }
 

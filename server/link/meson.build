@@ -3,6 +3,7 @@ server_sources += files(
   'conn.c',
   'conn_ahead.c',
   'conn_input.c',
+  'conn_memory.c',
   'conn_set.c',
   'flow.c',
   'outq.c',

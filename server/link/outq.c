@@ -13,18 +13,27 @@ enum {
 
 struct outq_chunk {
 	struct outq_chunk *next;
-	struct slice held;  /* what is to be sent lies there, or, if it is empty, in BYTES */
-	struct blob *value; /* that holds it */
+	struct slice held;        /* what is to be sent lies there, or, if it is empty, in BYTES */
+	struct blob *value;       /* that holds it, */
+	struct outq_share *share; /* or this */
 	struct buf bytes;
 };
 
 static struct slice chunk_slice(const struct outq_chunk *chunk)
 {
-	return chunk->value ? chunk->held : buf_slice(&chunk->bytes);
+	return chunk->held.size > 0 ? chunk->held : buf_slice(&chunk->bytes);
+}
+
+void outq_share_unref(struct outq_share *share)
+{
+	if (atomic_fetch_sub(&share->refs, 1) == 1)
+		share->free(share);
 }
 
 static void chunk_free(struct outq_chunk *chunk)
 {
+	if (chunk->share)
+		outq_share_unref(chunk->share);
 	blob_unref(chunk->value);
 	buf_release(&chunk->bytes);
 	free(chunk);
@@ -55,7 +64,7 @@ void outq_release(struct outq *q)
 
 struct buf *outq_open(struct outq *q)
 {
-	if (!q->last || q->last->value || q->last->bytes.size >= CHUNK_SIZE)
+	if (!q->last || q->last->held.size > 0 || q->last->bytes.size >= CHUNK_SIZE)
 		buf_reserve(&add_chunk(q)->bytes, CHUNK_SIZE_FIRST);
 	q->open_size = q->last->bytes.size;
 	return &q->last->bytes;
@@ -75,6 +84,18 @@ void outq_append(struct outq *q, const void *data, size_t size)
 {
 	buf_append(outq_open(q), data, size);
 	outq_close(q);
+}
+
+void outq_append_shared(struct outq *q, struct outq_share *share, struct slice bytes)
+{
+	KV_ASSERT(bytes.size > 0);
+	atomic_fetch_add(&share->refs, 1);
+
+	struct outq_chunk *chunk = add_chunk(q);
+	chunk->share = share;
+	chunk->held = bytes;
+	q->size += bytes.size;
+	q->shared_size += bytes.size;
 }
 
 enum kv_status outq_message(struct outq *q, const struct msg *m, size_t *ret_added)
@@ -99,7 +120,7 @@ enum kv_status outq_message(struct outq *q, const struct msg *m, size_t *ret_add
 
 void outq_move(struct outq *q, struct outq *from)
 {
-	KV_ASSERT(from->sent == 0);
+	KV_ASSERT(from->sent == 0 && from->shared_size == 0);
 	if (!from->first)
 		return;
 	if (q->last)
@@ -113,7 +134,7 @@ void outq_move(struct outq *q, struct outq *from)
 
 size_t outq_move_some(struct outq *q, struct outq *from, size_t size)
 {
-	KV_ASSERT(from->sent == 0);
+	KV_ASSERT(from->sent == 0 && from->shared_size == 0);
 	struct outq part = {.first = from->first};
 	/* A chunk that holds a value ends the last message of the chunk before it. */
 	while (from->first && (part.size < size || from->first->value)) {
@@ -154,6 +175,7 @@ static void drop_sent(struct outq *q, size_t size)
 	while (q->first && q->sent >= chunk_slice(q->first).size) {
 		struct outq_chunk *chunk = q->first;
 		q->sent -= chunk_slice(chunk).size;
+		q->shared_size -= chunk->share ? chunk->held.size : 0;
 		q->first = chunk->next;
 		if (!q->first)
 			q->last = NULL;

@@ -8,14 +8,25 @@
 #ifndef KV_SERVER_OUTQ_H
 #define KV_SERVER_OUTQ_H
 
+#include <stdatomic.h>
+
 #include "base/buf.h"
 #include "net/transport.h"
 #include "proto/msg.h"
 
 struct outq_chunk;
 
+/** Owns bytes that many queues, of any thread, send from one copy. Whoever drops the last reference calls `free`. */
+struct outq_share {
+	_Atomic size_t refs;
+	void (*free)(struct outq_share *share);
+};
+
+void outq_share_unref(struct outq_share *share);
+
 struct outq {
 	size_t size;              /* read-only: unsent bytes */
+	size_t shared_size;       /* private */
 	struct outq_chunk *first; /* private, and all below */
 	struct outq_chunk *last;
 	size_t sent;      /* bytes of the first chunk already gone */
@@ -35,6 +46,12 @@ struct buf *outq_open(struct outq *q);
 size_t outq_close(struct outq *q);
 
 void outq_append(struct outq *q, const void *data, size_t size);
+
+/** Appends BYTES, which SHARE owns, without a copy. Such a queue cannot be moved. */
+void outq_append_shared(struct outq *q, struct outq_share *share, struct slice bytes);
+
+/** The bytes that Q alone holds: a buffer counts until all of it is sent. */
+static inline size_t outq_memory(const struct outq *q) { return q->size + q->sent - q->shared_size; }
 
 /**
  * Appends M as a frame; *RET_ADDED is how many bytes that took. A large value that lies in m->value_in is sent from there. On an error of

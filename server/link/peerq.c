@@ -6,14 +6,7 @@
 /* Less is not worth a write to the counter that all shards share: it is usually sent in the same round. */
 enum { UNCOUNTED_MAX = 64 << 10 };
 
-static void settle(struct peerq *q)
-{
-	if (q->size > q->taken)
-		budget_take_link(q->budget, q->size - q->taken);
-	else if (q->size < q->taken)
-		budget_give_link(q->budget, q->taken - q->size);
-	q->taken = q->size;
-}
+static void settle(struct peerq *q) { budget_settle(q->budget, BUDGET_LINKS, &q->taken, q->size); }
 
 void peerq_clear(struct peerq *q)
 {
@@ -43,7 +36,9 @@ static bool is_full(const struct peerq *q, enum peerq_priority priority)
 {
 	if (priority == PEERQ_URGENT)
 		return q->held[PEERQ_URGENT].size >= PEERQ_URGENT_MAX;
-	return q->size >= PEERQ_SIZE_MAX || (q->size >= PEERQ_SIZE_FAIR && budget_links_are_full(q->budget));
+	return q->size >= PEERQ_SIZE_MAX ||
+	       (q->size >= PEERQ_SIZE_FAIR &&
+		!budget_use_is_within(q->budget, BUDGET_LINKS, /* size= */ 1, PEERQ_SHARE));
 }
 
 enum kv_status peerq_add(struct peerq *q, const struct msg *m)

@@ -18,6 +18,7 @@
 #define PEERQ_SLICE_SIZE   ((size_t)256 << 10)
 #define PEERQ_SIZE_MAX     ((size_t)32 << 20) /* unsent bytes from which on only urgent messages are taken */
 #define PEERQ_SIZE_FAIR    ((size_t)1 << 20)  /* the same while all links together have used their budget */
+#define PEERQ_SHARE        2u                 /* that budget, in eighths of limits.memory */
 #define PEERQ_URGENT_MAX   ((size_t)4 << 20)
 #define PEERQ_SHORT_VALUE  1024u /* a reply with a larger value is not urgent */
 #define PEERQ_NORMAL_SHARE 4u    /* bytes of normal messages for one of bulk data */

@@ -23,6 +23,16 @@ uint64_t process_resident_size_of(pid_t pid)
 	return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
+uint64_t process_private_size(void)
+{
+	unsigned long long resident, shared;
+	FILE *file = fopen("/proc/self/statm", "re");
+	bool is_known = file && fscanf(file, "%*u %llu %llu", &resident, &shared) == 2;
+	if (file)
+		fclose(file);
+	return is_known ? (resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
 uint64_t process_open_files(void)
 {
 	DIR *directory = opendir("/proc/self/fd");

@@ -15,6 +15,9 @@ uint64_t process_resident_size(void);
 /** The same for the process PID, which is this one if it is 0. 0 if it has ended. */
 uint64_t process_resident_size_of(pid_t pid);
 
+/** The resident size without mapped files, which the kernel can drop. 0 without /proc. */
+uint64_t process_private_size(void);
+
 /** It visits each. 0 without /proc; UINT64_MAX if none is left to count them with. */
 uint64_t process_open_files(void);
 

@@ -16,6 +16,7 @@ resp_engine_sources += files(
   'engine/resp_op.c',
   'engine/resp_pipeline.c',
   'engine/resp_request.c',
+  'engine/resp_room.c',
   'engine/resp_view.c',
   'engine/resp_wait.c',
 )

@@ -220,7 +220,7 @@ size_t resp_dispatch(struct resp_session *s, struct slice input)
 		resp_notify_remove_all(s); /* PUBLISH does not count a connection that lingers */
 		conn_finish(s->conn);
 	} else {
-		conn_hold(s->conn, resp_session_is_full(s));
+		resp_session_pace_input(s);
 	}
 	return taken;
 }

@@ -30,6 +30,7 @@
 
 #include "server/script/script_limits.h"
 #include "server/script/script_source.h"
+#include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
 
@@ -73,6 +74,8 @@ struct script_events {
 	 * REPLY is exactly one well-formed RESP value, borrowed for the call; an error begins with '-'.
 	 */
 	void (*done)(void *data, enum script_outcome outcome, struct slice reply);
+	/** The run has come to take about SIZE bytes in its process, and goes on unless it is cancelled. May be NULL. */
+	void (*grown)(void *data, size_t size);
 };
 
 struct script_pool_options {
@@ -82,8 +85,8 @@ struct script_pool_options {
 	usec_t quick_us;        /* 0: SCRIPT_QUICK_US */
 };
 
-/** Starts no process before the first run. LOOP and STATS outlive the pool. OPTIONS may be NULL. */
-struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stats,
+/** Starts no process before the first run. LOOP, STATS and BUDGET outlive the pool. OPTIONS may be NULL. */
+struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stats, struct budget *budget,
 				    const struct script_pool_options *options);
 
 /** The loop no longer runs, but is not yet released. Cancels all runs and ends all processes. NULL is allowed. */

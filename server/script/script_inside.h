@@ -58,6 +58,7 @@ struct worker {
 	usec_t first_cpu_us;    /* at the first check of its run; USEC_NEVER before that */
 	usec_t start_cpu_us;    /* before its run, if that may show its script to be quick; otherwise USEC_NEVER */
 	usec_t idle_since_us;
+	size_t charged;                                /* what it keeps between runs */
 	struct script_run *bundle[SCRIPT_BUNDLE_RUNS]; /* NULL for a run that was cancelled */
 	uint32_t bundle_next, bundle_count;            /* equal: it has no bundle */
 	char slots[SCRIPT_SLOTS][SCRIPT_SHA_SIZE];     /* the scripts that it has compiled */
@@ -66,6 +67,7 @@ struct worker {
 struct script_pool {
 	struct loop *loop;
 	struct server_stats *stats;
+	struct budget *budget;
 	char *program;
 	uint32_t processes_max;
 	usec_t time_max_us, quick_us;

@@ -39,11 +39,15 @@
 #define SCRIPT_STACK_SIZE_MAX    (8u << 20)
 #define SCRIPT_KEPT_SIZE_MAX     (16u << 20)  /* a process that keeps more memory after a run is replaced */
 #define SCRIPT_BUFFER_KEPT_MAX   (256u << 10) /* a larger buffer is freed after use */
+#define SCRIPT_GROWTH_SIZE       (1u << 20)   /* the unit in which it reports its heap */
+#define SCRIPT_PROCESS_SIZE      (1u << 20)   /* what it takes before that */
 #define SCRIPT_SLOTS             256u         /* compiled scripts */
 #define SCRIPT_IDLE_US           USEC_PER_MINUTE
 
 /* One pool, of which each shard has one. */
 #define SCRIPT_PROCESSES_MAX 16u
+#define SCRIPT_PROCESSES_MIN 2u                    /* so many may start however full limits.memory is */
+#define SCRIPT_IDLE_FULL_US  USEC_PER_SEC          /* for which a process may be idle then */
 #define SCRIPT_SLOW_US       (100 * USEC_PER_MSEC) /* a run that has used this much CPU time is slow */
 #define SCRIPT_SLOW_NICE     10                    /* added to the nice value of its process */
 #define SCRIPT_CHECK_US      (50 * USEC_PER_MSEC)  /* between checks of the running processes */

@@ -118,6 +118,7 @@ static bool check_fields(struct script_message *m)
 	case SCRIPT_MSG_READY:
 	case SCRIPT_MSG_DIVERGED:
 	case SCRIPT_MSG_EXHAUSTED:
+	case SCRIPT_MSG_GROWN:
 		return m->rest.size == 0;
 	case SCRIPT_MSG_REFUSED:
 	case SCRIPT_MSG_LOG:

@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "server/script/script_limits.h"
 
-#define SCRIPT_PROTOCOL    1u
+#define SCRIPT_PROTOCOL    2u
 #define SCRIPT_HEADER_SIZE 4u
 
 enum script_kind {
@@ -37,6 +37,8 @@ enum script_kind {
 	SCRIPT_MSG_RUN,
 	SCRIPT_MSG_BUNDLE, /* byte: 0; RUN messages */
 	SCRIPT_MSG_ANSWERS, /* in the place of ANSWER. Byte: 0; the answer (a string); what script_expect has named, as in a replay */
+	/* From a process, which keeps the turn. Not in a bundle. Byte: by how many SCRIPT_GROWTH_SIZE its heap has grown in this run */
+	SCRIPT_MSG_GROWN,
 };
 
 enum script_flag {

@@ -5,6 +5,14 @@
 
 static bool may_start(const struct script_pool *pool) { return clock_mono_us() >= pool->retry_us; }
 
+static bool may_grow(const struct script_pool *pool)
+{
+	if (pool->worker_count >= pool->processes_max)
+		return false;
+
+	return pool->worker_count < SCRIPT_PROCESSES_MIN || !budget_is_full(pool->budget, SCRIPT_PROCESS_SIZE);
+}
+
 /** A speculative run may be waiting for the run that needs the process, so it is parked whatever its replay costs. */
 static bool worker_can_park(const struct worker *w)
 {
@@ -31,7 +39,7 @@ static struct worker *worker_find(struct script_pool *pool, struct slice user)
 		if (!own && (!w->run || (worker_can_park(w) && (!foreign || foreign->run))))
 			foreign = w;
 	}
-	if (pool->worker_count < pool->processes_max && may_start(pool)) {
+	if (may_grow(pool) && may_start(pool)) {
 		struct worker *w = script_worker_start(pool, user);
 		if (w)
 			return w;
@@ -183,12 +191,13 @@ static usec_t worker_check(struct worker *w, usec_t now_us)
 {
 	struct script_pool *pool = w->pool;
 	struct script_run *run = w->run;
-	if (!run && now_us >= w->idle_since_us + SCRIPT_IDLE_US) {
+	usec_t idle_max_us = budget_is_full(pool->budget, /* size= */ 0) ? SCRIPT_IDLE_FULL_US : SCRIPT_IDLE_US;
+	if (!run && now_us >= w->idle_since_us + idle_max_us) {
 		script_worker_kill(w);
 		return USEC_NEVER;
 	}
 	if (!run || run->state != RUN_RUNNING)
-		return (run ? now_us : w->idle_since_us) + SCRIPT_IDLE_US;
+		return now_us + SCRIPT_IDLE_FULL_US;
 	usec_t cpu_us = script_process_cpu_us(&w->process), turn_us = run->spent_us + (now_us - run->since_us);
 	w->first_cpu_us = MIN(w->first_cpu_us, cpu_us);
 	cpu_us -= w->first_cpu_us;
@@ -246,13 +255,14 @@ static void on_timer(void *data)
 	}
 }
 
-struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stats,
+struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stats, struct budget *budget,
 				    const struct script_pool_options *options)
 {
 	struct script_pool_options given = options ? *options : (struct script_pool_options){0};
 	struct script_pool *pool = xcalloc(1, sizeof *pool);
 	pool->loop = loop;
 	pool->stats = stats;
+	pool->budget = budget;
 	pool->program = given.program ? xstrdup(given.program) : script_process_find_program();
 	pool->processes_max = given.processes_max ? given.processes_max : SCRIPT_PROCESSES_MAX;
 	pool->time_max_us = given.time_max_us ? given.time_max_us : SCRIPT_TIME_MAX_US;

@@ -33,6 +33,7 @@ struct script_run *script_worker_kill(struct worker *w)
 	ilist_remove(&w->link);
 	ilist_push_back(&pool->dying, &w->link);
 	pool->worker_count--;
+	budget_settle(pool->budget, BUDGET_KEPT, &w->charged, 0);
 	stats_sub(&pool->stats->script_processes, 1);
 	check_by(pool, clock_mono_us() + SCRIPT_CHECK_US);
 	return script_worker_detach(w);
@@ -167,6 +168,25 @@ static void note_if_quick(const struct worker *w)
 	script->from_us = 0;
 }
 
+static void take_growth(struct worker *w, const struct script_message *m)
+{
+	/* Up to one unit has not been reported, and the allocator adds about half. */
+	size_t size = ((size_t)m->byte + 1) * SCRIPT_GROWTH_SIZE / 2 * 3;
+	budget_settle(w->pool->budget, BUDGET_KEPT, &w->charged,
+		      MAX(w->charged, MIN(size, (size_t)SCRIPT_KEPT_SIZE_MAX)));
+
+	if (w->run && w->run->events->grown)
+		w->run->events->grown(w->run->data, size);
+}
+
+static bool retires(const struct worker *w, const struct script_message *done)
+{
+	if (w->slow || (done->byte & SCRIPT_FLAG_RETIRE))
+		return true;
+
+	return w->charged > SCRIPT_PROCESS_SIZE && budget_is_full(w->pool->budget, /* size= */ 0);
+}
+
 static void take_done(struct worker *w, const struct script_message *m)
 {
 	if (!script_reply_is_valid(m->rest, w->run->flags & SCRIPT_FLAG_RESP3)) {
@@ -177,8 +197,7 @@ static void take_done(struct worker *w, const struct script_message *m)
 		memset(w->slots[w->run->slot], 0, SCRIPT_SHA_SIZE);
 	else
 		note_if_quick(w);
-	struct script_run *run =
-		w->slow || (m->byte & SCRIPT_FLAG_RETIRE) ? script_worker_kill(w) : script_worker_detach(w);
+	struct script_run *run = retires(w, m) ? script_worker_kill(w) : script_worker_detach(w);
 	script_run_finish(run, SCRIPT_REPLIED, m->rest);
 }
 
@@ -220,6 +239,8 @@ static void on_message(struct script_process *p, const struct script_message *m)
 	bool has_turn = w->run && w->run->state == RUN_RUNNING && p->out.size == 0;
 	if (!w->ready)
 		take_ready(w, m);
+	else if (m->kind == SCRIPT_MSG_GROWN)
+		take_growth(w, m);
 	else if (worker_has_bundle(w) && p->out.size == 0)
 		take_bundled(w, m);
 	else if (has_turn && m->kind == SCRIPT_MSG_COMMAND)
@@ -260,6 +281,7 @@ struct worker *script_worker_start(struct script_pool *pool, struct slice user)
 	buf_append_slice(&w->user, user);
 	ilist_push_front(&pool->workers, &w->link);
 	pool->worker_count++;
+	budget_settle(pool->budget, BUDGET_KEPT, &w->charged, SCRIPT_PROCESS_SIZE);
 	stats_add(&pool->stats->script_processes, 1);
 	stats_add(&pool->stats->script_process_starts, 1);
 	return w;

@@ -4,7 +4,7 @@
  *
  *   1. the access check (server/access/check.h)       gate_check; also a standby's refusal, ahead of the core's
  *   2. the rate limits (throttle.h)                   gate_check; a denied request costs nothing
- *   3. admission (admission.h)                        the port waits in its own way, then calls gate_enter
+ *   3. memory (workspace.h), admission (admission.h)  the port waits in its own way, then calls gate_enter
  *   4. the quota (replication/bucket/quota.h)         quota_reserve in the core, which knows what a write adds
  *
  * A port only words the refusal. For the shard's thread; everything is borrowed for the call.
@@ -35,7 +35,7 @@ static inline enum admission_class gate_class(uint16_t opcode)
 
 /**
  * The bytes with which M counts in its window. A large transaction runs for seconds, a few keys at a time, and would keep the
- * window closed all the while. The core limits the memory of transactions.
+ * window closed all the while.
  */
 static inline size_t gate_size(const struct msg *m)
 {
@@ -55,10 +55,13 @@ static inline struct node_origin gate_enter(struct shard *s, const struct conn *
 	origin.client = c ? c->client->id : 0;
 	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
+		origin.room = m->request.local.room;
+		origin.may_repeat = !request_writes(m);
 		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);
 	} else if (opcode_has(m->opcode, IS_POLL)) {
 		origin.catalog_version = shard_catalog_version(s);
 		origin.age = m->request.attempt;
+		origin.may_repeat = c != NULL;
 	}
 	return origin;
 }

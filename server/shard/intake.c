@@ -4,21 +4,39 @@
 #include "base/clock.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "replication/core/room.h"
 #include "replication/op/op_limits.h"
 #include "replication/replica/ahead.h"
 #include "server/shard/gate.h"
 
-/** A native request that waits. Without its body, for which there was no memory, it only waits to be refused. */
-struct waiting {
+enum {
+	WAITING_SHARE = 4
+}; /* in eighths of limits.memory: beyond so much input, small requests wait without their bodies */
+
+/** A native request that waits, or may have to. Without its body, for which there was no memory, it only waits to be refused. */
+struct intake_kept {
+	struct ilink link;
 	struct admission_ticket ticket;
+	struct workspace space;
 	struct shard *shard;
 	uint64_t conn;
 	enum msg_level level;
-	uint32_t taken; /* from the budget */
-	bool glanced;   /* its key's memory was asked for */
+	usec_t time_us; /* until its deadline */
+	size_t charged;
+	bool writes;
+	bool glanced; /* its key's memory was asked for */
 	struct frame_header header;
 	uint8_t body[];
 };
+
+static void kept_free(struct intake_kept *w)
+{
+	admission_cancel(&w->shard->intake.admission, &w->ticket);
+	workspace_release(&w->space);
+	budget_settle(&w->shard->server->budget, BUDGET_INPUT, &w->charged, 0);
+	ilist_remove(&w->link);
+	free(w);
+}
 
 /* The round that the timer causes does the work. */
 static void on_timer(void *data) { (void)data; }
@@ -26,6 +44,7 @@ static void on_timer(void *data) { (void)data; }
 void intake_init(struct shard *s, uint32_t operations_max)
 {
 	admission_init(&s->intake.admission, OPS_MAX);
+	ilist_init(&s->intake.kept);
 	intake_set_limit(s, operations_max);
 	loop_timer_init(&s->intake.timer, &s->loop, on_timer, s);
 }
@@ -41,27 +60,28 @@ void intake_set_limit(struct shard *s, uint32_t operations_max)
 
 void intake_release(struct shard *s)
 {
-	for (struct admission_ticket *ticket; (ticket = admission_expired(&s->intake.admission, USEC_NEVER));)
-		ticket->call(ticket, /* admitted= */ false);
+	for (struct ilink *link; (link = ilist_first(&s->intake.kept));)
+		kept_free(container_of(link, struct intake_kept, link));
 	admission_release(&s->intake.admission);
 	loop_timer_release(&s->intake.timer);
 }
 
-static void refuse(struct shard *s, struct conn *c, const struct frame_header *header, enum msg_level level,
-		   usec_t waited_us)
+static void refuse(const struct intake_kept *w, struct conn *c)
 {
-	static const char why[] = "the node is overloaded and did not start the request; slow down";
-	const struct msg reply = {.opcode = header->opcode,
+	struct shard *s = w->shard;
+	const char *why = w->space.waits ? ROOM_LACKING_TEXT
+					 : "the node is overloaded and did not start the request; slow down";
+	const struct msg reply = {.opcode = w->header.opcode,
 				  .reply = true,
-				  .id = header->request_id,
+				  .id = w->header.request_id,
 				  .result = {.status = KV_OVERLOADED,
-					     .message = slice_of(why, sizeof why - 1),
+					     .message = slice_str(why),
 					     .retry_after_ms = OVERLOAD_RETRY_MS}};
 	s->intake.refused++;
-	opstats_answered(s->opstats, header->opcode, level, KV_OVERLOADED, waited_us);
+	opstats_answered(s->opstats, w->header.opcode, w->level, KV_OVERLOADED,
+			 clock_mono_us() - w->ticket.arrived_us);
 	conn_send(c, &reply);
-	if (c->state != CONN_DEAD)
-		conn_request_ended(c);
+	conn_request_ended(c);
 }
 
 /** Asks for the memory of what TICKET and its followers are about, as is done on arrival for requests that need not wait. */
@@ -71,39 +91,11 @@ static void glance_at_waiting(struct shard *s, struct admission_ticket *ticket)
 	size_t count = 0;
 	KV_ASSERT(ticket->lane != ADMISSION_STREAM);
 	for (int i = 0; ticket && i < AHEAD_MANY; i++, ticket = admission_follower(&s->intake.admission, ticket)) {
-		struct waiting *w = container_of(ticket, struct waiting, ticket);
+		struct intake_kept *w = container_of(ticket, struct intake_kept, ticket);
 		w->glanced = true;
 		count += codec_glance(&w->header, slice_of(w->body, w->header.meta_size), &glances[count]);
 	}
 	ahead_many(s->node.core, glances, count);
-}
-
-static void start_waiting(struct shard *s, const struct conn *c, const struct waiting *w)
-{
-	struct slice meta = slice_of(w->body, w->header.meta_size);
-	struct slice value = slice_of(w->body + meta.size, w->header.value_size);
-	struct msg msg = {0};
-	s->arena.limit = codec_arena_max(meta.size);
-	enum kv_status status = codec_decode(&w->header, meta, value, &s->arena, &msg);
-	KV_ASSERT(status == KV_OK); /* it was decoded once already */
-	const struct node_origin origin = gate_enter(s, c, &msg, msg.opcode, clock_mono_us());
-	shard_route_request(s, &origin, &w->header, meta, value, &msg, w->ticket.arrived_us);
-	arena_reset(&s->arena);
-}
-
-static void on_called(struct admission_ticket *ticket, bool admitted)
-{
-	struct waiting *w = container_of(ticket, struct waiting, ticket);
-	struct shard *s = w->shard;
-	struct conn *c = conn_find(&s->conns, w->conn);
-	if (admitted && !w->glanced)
-		glance_at_waiting(s, ticket);
-	if (c && admitted)
-		start_waiting(s, c, w);
-	else if (c)
-		refuse(s, c, &w->header, w->level, clock_mono_us() - w->ticket.arrived_us);
-	budget_give(&s->server->budget, w->taken);
-	free(w);
 }
 
 /** Rounded down by up to an eighth of the wait, so that the refusals of a connection leave in one write. */
@@ -143,39 +135,133 @@ enum admission_lane intake_lane_of(const struct msg *msg, bool is_alone, hlc_t n
 	return has_lost_fast_round ? ADMISSION_LATE : ADMISSION_PIPELINED;
 }
 
+/* ---- Requests that are kept ---- */
+
+static void expire_after(struct intake_kept *w, usec_t patience_us)
+{
+	admission_expire_at(&w->shard->intake.admission, &w->ticket, expiry_us(w->ticket.arrived_us, patience_us));
+}
+
+/** A read may use more of its time, since it cannot end in doubt. */
+static void wait_for_memory(struct intake_kept *w, size_t size)
+{
+	workspace_wait(&w->space, workspace_plenty(size));
+	expire_after(w, w->writes ? w->time_us / 3 : w->time_us / 4 * 3);
+}
+
+static void on_memory(struct workspace *space)
+{
+	struct intake_kept *w = container_of(space, struct intake_kept, space);
+	w->ticket.lane = ADMISSION_RETRY; /* it has had its place in a queue */
+	admission_wait(&w->shard->intake.admission, &w->ticket);
+}
+
+bool intake_takes_back(struct intake_kept *w, size_t lacked_size)
+{
+	/* If it had that memory here, another node has lacked it. */
+	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining;
+	if (waits)
+		wait_for_memory(w, lacked_size);
+	else
+		kept_free(w);
+	return waits;
+}
+
+static void start_kept(struct shard *s, const struct conn *c, struct intake_kept *w)
+{
+	if (workspace_room(&w->space) == 0 && !workspace_fits(&s->server->budget, WORKSPACE_WORK, w->ticket.size)) {
+		wait_for_memory(w, w->ticket.size);
+		return;
+	}
+
+	struct slice meta = slice_of(w->body, w->header.meta_size);
+	struct slice value = slice_of(w->body + meta.size, w->header.value_size);
+	struct msg msg = {0};
+	s->arena.limit = codec_arena_max(meta.size);
+	enum kv_status status = codec_decode(&w->header, meta, value, &s->arena, &msg);
+	KV_ASSERT(status == KV_OK); /* it was decoded once already */
+	msg.request.local.room = workspace_room(&w->space);
+
+	struct node_origin origin = gate_enter(s, c, &msg, msg.opcode, clock_mono_us());
+	origin.kept = w;
+	shard_route_request(s, &origin, &w->header, meta, value, &msg, w->ticket.arrived_us);
+	arena_reset(&s->arena);
+}
+
+static void on_called(struct admission_ticket *ticket, bool admitted)
+{
+	struct intake_kept *w = container_of(ticket, struct intake_kept, ticket);
+	struct shard *s = w->shard;
+	struct conn *c = conn_find(&s->conns, w->conn);
+
+	if (admitted && !w->glanced)
+		glance_at_waiting(s, ticket);
+	if (c && admitted) {
+		start_kept(s, c, w);
+		return;
+	}
+
+	if (c)
+		refuse(w, c);
+	kept_free(w);
+}
+
+static struct intake_kept *keep(struct shard *s, const struct conn *c, const struct frame_header *header,
+				struct slice meta, struct slice value, const struct msg *msg, usec_t now_us)
+{
+	size_t size = meta.size + value.size;
+	uint32_t deadline_ms = msg->request.deadline_ms ? msg->request.deadline_ms : DEADLINE_DEFAULT_MS;
+
+	struct intake_kept *w = xmalloc(sizeof *w + size);
+	*w = (struct intake_kept){.ticket = {.class = gate_class(msg->opcode),
+					     .size = (uint32_t)size,
+					     .arrived_us = now_us,
+					     .call = on_called},
+				  .space = {.desk = &s->desk, .resume = on_memory},
+				  .shard = s,
+				  .conn = c->handle,
+				  .level = request_level(msg),
+				  .time_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC,
+				  .writes = request_writes(msg),
+				  .header = *header};
+	ilist_push_back(&s->intake.kept, &w->link);
+
+	if (meta.size > 0)
+		memcpy(w->body, meta.data, meta.size);
+	if (value.size > 0)
+		memcpy(w->body + meta.size, value.data, value.size);
+	if (size > MEMORY_TRIFLE_SIZE)
+		budget_settle(&s->server->budget, BUDGET_INPUT, &w->charged, size);
+	return w;
+}
+
 static void queue(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 		  struct slice value, const struct msg *msg, usec_t now_us)
 {
 	struct budget *budget = &s->server->budget;
+	const struct slice none = slice_of(NULL, 0);
 	size_t size = meta.size + value.size;
-	bool whole = budget_take_waiting(budget, sizeof(struct waiting) + size);
-	if (!whole && !budget_take_client(budget, sizeof(struct waiting))) {
-		refuse(s, c, header, request_level(msg), 0);
-		return;
-	}
-	uint32_t deadline_ms = msg->request.deadline_ms ? msg->request.deadline_ms : DEADLINE_DEFAULT_MS;
-	usec_t patience_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC / 3;
-	size_t taken = sizeof(struct waiting) + (whole ? size : 0);
-	hlc_t now = node_core_clock(s->node.core, clock_wall_us());
-	struct waiting *w = xmalloc(taken);
-	*w = (struct waiting){.ticket = {.class = gate_class(msg->opcode),
-					 .lane = intake_lane_of(msg, c->inflight == 1, now),
-					 .size = (uint32_t)size,
-					 .arrived_us = now_us,
-					 .stale_us = now_us + stale_after_us(msg, patience_us),
-					 .call = on_called},
-			      .shard = s,
-			      .conn = c->handle,
-			      .level = request_level(msg),
-			      .taken = (uint32_t)taken,
-			      .header = *header};
-	admission_expire_at(&s->intake.admission, &w->ticket, expiry_us(now_us, patience_us));
-	if (!whole)
-		return;
-	memcpy(w->body, meta.data, meta.size);
-	if (value.size > 0)
-		memcpy(w->body + meta.size, value.data, value.size);
-	admission_wait(&s->intake.admission, &w->ticket);
+
+	/* A large one has asked for its memory before it was read. */
+	bool is_whole = size <= MEMORY_TRIFLE_SIZE
+				? budget_use_is_within(budget, BUDGET_INPUT, size, 2 * WAITING_SHARE)
+				: size > WORKSPACE_SMALL_SIZE ||
+					  budget_use_is_within(budget, BUDGET_INPUT, size, WAITING_SHARE);
+
+	struct intake_kept *w = keep(s, c, header, is_whole ? meta : none, is_whole ? value : none, msg, now_us);
+	budget_settle(budget, BUDGET_INPUT, &w->charged, sizeof *w + w->ticket.size);
+	w->ticket.lane = intake_lane_of(msg, c->inflight == 1, node_core_clock(s->node.core, clock_wall_us()));
+	w->ticket.stale_us = now_us + stale_after_us(msg, w->time_us / 3);
+	expire_after(w, w->time_us / 3);
+	if (is_whole)
+		admission_wait(&s->intake.admission, &w->ticket);
+}
+
+/** True if the operation MSG, of SIZE bytes, may start without waiting. */
+static bool may_start(const struct shard *s, const struct msg *msg, size_t size)
+{
+	return admission_is_open(&s->intake.admission, gate_class(msg->opcode)) &&
+	       (size <= MEMORY_TRIFLE_SIZE || workspace_fits(&s->server->budget, WORKSPACE_WORK, size));
 }
 
 /* A parked poll is no load: it takes no place in the window or in admission, and does not delay a shutdown. */
@@ -193,12 +279,17 @@ void intake_request(struct shard *s, struct conn *c, const struct frame_header *
 		return;
 	}
 	usec_t now_us = clock_mono_us();
-	if (opcode_has(msg->opcode, IS_OPERATION) &&
-	    !admission_is_open(&s->intake.admission, gate_class(msg->opcode))) {
+	bool is_operation = opcode_has(msg->opcode, IS_OPERATION);
+	if (is_operation && !may_start(s, msg, meta.size + value.size)) {
 		queue(s, c, header, meta, value, msg, now_us);
 		return;
 	}
-	const struct node_origin origin = gate_enter(s, c, msg, msg->opcode, now_us);
+
+	struct node_origin origin = gate_enter(s, c, msg, msg->opcode, now_us);
+
+	/* A put or a delete never comes back for memory. */
+	if (is_operation && msg->opcode != OP_PUT && msg->opcode != OP_DEL)
+		origin.kept = keep(s, c, header, meta, value, msg, now_us);
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }
 

@@ -7,6 +7,9 @@
  * its deadline it is refused with KV_OVERLOADED. That is well before its client gives up on the node, at three fifths, and
  * counts a write as in doubt. Refusing sooner would only make a client that retries at once spin.
  *
+ * A request that meets a large value may come back from its core for lack of memory (replication/core/room.h). So its frame is kept
+ * while it runs. It then waits for that memory (server/sys/workspace.h), and goes through admission again.
+ *
  * For the shard's thread.
  */
 #ifndef KV_SERVER_INTAKE_H
@@ -22,6 +25,7 @@
 #define INTAKE_TRACE_US (10 * USEC_PER_MSEC) /* between two slow requests that are kept while others wait */
 
 struct conn;
+struct intake_kept;
 struct shard;
 
 struct intake {
@@ -29,6 +33,7 @@ struct intake {
 	uint64_t refused;        /* read-only: requests so far */
 	struct loop_timer timer; /* private, and below */
 	usec_t traced_us;
+	struct ilist kept; /* all requests whose frames it has */
 };
 
 /** OPERATIONS_MAX is limits.operations. */
@@ -41,6 +46,9 @@ void intake_release(struct shard *s);
 /** Starts or queues a request of C. MSG is what HEADER, META and VALUE decode to; all are borrowed. */
 void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 		    struct slice value, const struct msg *msg);
+
+/** The core has answered W. True if W is to run again once it has LACKED_SIZE bytes of memory. Otherwise it is freed. */
+MUST_USE bool intake_takes_back(struct intake_kept *w, size_t lacked_size);
 
 /** The queue in which the operation MSG waits, by the node's clock NOW. IS_ALONE: its connection has no other request in flight. */
 enum admission_lane intake_lane_of(const struct msg *msg, bool is_alone, hlc_t now);

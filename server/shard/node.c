@@ -2,7 +2,7 @@
 #include "server/shard/node.h"
 
 #include "base/clock.h"
-#include "replication/core/read_room.h"
+#include "proto/request_facts.h"
 #include "server/access/audit_event.h"
 #include "server/link/flow.h"
 #include "server/shard/node_disk.h"
@@ -10,6 +10,12 @@
 #include "server/sys/workspace.h"
 
 enum { REQUESTS_FIRST = 256 };
+
+/* In eighths of limits.memory. */
+enum {
+	LOCK_WAIT_SHARE = 3, /* below the reserve of operations, which the holders of the locks need */
+	SMALL_WRITES_SHARE = 8,
+};
 
 #define REQUEST_NONE UINT32_MAX
 
@@ -74,7 +80,7 @@ static void reply(struct node *n, uint64_t token, const struct msg *msg)
 {
 	const struct node_request *request = request_close(n, token);
 	const struct node_origin origin = request->origin;
-	if (opcode_is_client(origin.opcode) && origin.opcode != OP_MAP) {
+	if (opcode_is_client(origin.opcode) && origin.opcode != OP_MAP && result_lacked_size(&msg->result) == 0) {
 		usec_t took_us = clock_mono_us() - request->arrived_us;
 		opstats_answered(n->config.opstats, origin.opcode, request->level, msg->result.status, took_us);
 		if (took_us >= n->slow_us && opcode_has(origin.opcode, IS_OPERATION))
@@ -234,6 +240,42 @@ static void on_tick(void *data)
 	publish_watermark(n);
 }
 
+static void charge_core(struct node *n, struct core_memory held)
+{
+	struct budget *budget = n->config.budget;
+	budget_settle(budget, BUDGET_OPERATIONS, &n->charged.operations, held.operations);
+	budget_settle(budget, BUDGET_TRANSACTIONS, &n->charged.transactions, held.transactions);
+	budget_settle(budget, BUDGET_WRITES, &n->charged.writes, held.writes);
+	budget_settle(budget, BUDGET_HISTORY, &n->charged.history, held.history);
+}
+
+/** core_config.has_room */
+static bool has_room(void *node, enum core_use use, size_t size)
+{
+	struct node *n = node;
+	const struct budget *budget = n->config.budget;
+	charge_core(n, node_core_memory(n->core));
+
+	switch (use) {
+	case USE_CLIENT:
+		return workspace_fits(budget, WORKSPACE_WORK, size);
+	case USE_OPERATION:
+		return budget_allows(budget, BUDGET_OPERATIONS);
+	case USE_LOCK_WAIT:
+		return budget_use_is_within(budget, BUDGET_OPERATIONS, /* size= */ 0, LOCK_WAIT_SHARE);
+	case USE_PAGES: /* the largest goes on, so that each can finish */
+		return budget_allows(budget, BUDGET_TRANSACTIONS) ||
+		       2 * size >= budget_held(budget, BUDGET_TRANSACTIONS);
+	case USE_STORE:
+		return size > MEMORY_TRIFLE_SIZE
+			       ? budget_allows(budget, BUDGET_WRITES)
+			       : budget_use_is_within(budget, BUDGET_WRITES, size, SMALL_WRITES_SHARE);
+	case USE_HISTORY:
+		return budget_allows(budget, BUDGET_HISTORY);
+	}
+	KV_UNREACHABLE("use of memory");
+}
+
 void node_init(struct node *n, const struct node_config *config)
 {
 	*n = (struct node){.config = *config, .slow_us = config->core->slow_us, .request_free = REQUEST_NONE};
@@ -246,7 +288,11 @@ void node_init(struct node *n, const struct node_config *config)
 	ilist_init(&n->scans);
 	actions_init(&n->actions);
 	loop_timer_init(&n->tick, config->loop, on_tick, n);
-	n->core = node_core_new(config->core);
+
+	struct core_config core = *config->core;
+	core.has_room = has_room;
+	core.host = n;
+	n->core = node_core_new(&core);
 	note_holding(n);
 	requests_grow(n);
 }
@@ -259,6 +305,7 @@ void node_release(struct node *n)
 	node_disk_release(n);
 	actions_release(&n->actions);
 	node_core_free(n->core);
+	charge_core(n, (struct core_memory){0});
 	free(n->requests);
 	*n = (struct node){0};
 }
@@ -322,28 +369,9 @@ void node_catalog_saved(struct node *n, const struct catalog *catalog)
 	node_step(n, &event);
 }
 
-/** Snapshots take turns by themselves, within an equal part for each shard. So what exceeds the share of working memory goes uncounted, and gets no request refused. */
-static void charge_snapshots(struct node *n)
-{
-	struct budget *budget = n->config.budget;
-	size_t size = read_rooms_memory(n->core);
-	if (size == 0 && n->gathered == 0)
-		return;
-
-	uint64_t share = budget_limit(budget) / WORKSPACE_SHARE;
-	read_rooms_limit(n->core, share / n->core->config.shard_count);
-
-	if (size < n->gathered) {
-		budget_give(budget, n->gathered - size);
-		n->gathered = size;
-	} else if (size > n->gathered && budget_take_within(budget, size - n->gathered, share)) {
-		n->gathered = size;
-	}
-}
-
 void node_flush(struct node *n)
 {
-	charge_snapshots(n);
+	charge_core(n, node_core_memory(n->core));
 	if (n->write_awaited)
 		commit_hurry(n->config.commit);
 	n->write_awaited = false;

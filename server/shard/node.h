@@ -23,6 +23,7 @@
 #include "server/sys/stats.h"
 
 struct audit_line;
+struct intake_kept;
 struct unfold;
 
 /** Takes the reply to a request that did not arrive as a frame. It may not call back into the node. */
@@ -39,6 +40,9 @@ struct node_origin {
 	uint64_t client;          /* its ID in clients.h; 0: none */
 	uint16_t opcode;
 	bool untyped;               /* the client does not understand types (proto/untyped.h) */
+	bool may_repeat;            /* it only reads, so a reply that finds no memory can be dropped */
+	uint32_t room;              /* msg_local.room */
+	struct intake_kept *kept;   /* the native request, in case it has to wait for memory; or NULL */
 	uint32_t age;               /* polls: how often there was no memory for the reply (poll_room.h) */
 	struct audit_line *audit;   /* an administrative action's audit entry, which the reply ends; or NULL */
 	struct node_waiter *waiter; /* takes the reply, and lives as long as `conn`; NULL: send a frame */
@@ -90,10 +94,10 @@ struct node {
 	struct ilist ready; /* finished reads that the core has not been given yet */
 	struct ilist spare; /* read structs for reuse */
 	size_t spare_count;
-	size_t gathered;               /* what the budget counts of the core's snapshots */
+	struct core_memory charged;
 	struct ilist postponed;        /* reads and scans that wait for memory */
 	uint32_t reads_pooled;         /* that the reader threads have not given back yet */
-	_Atomic size_t reads_debt;     /* bytes of finished reads for which the budget had no room; any thread */
+	_Atomic size_t reads_size;     /* of finished reads that the core has not had yet; any thread */
 	struct node_write *next_write; /* room for a small write, on its way into the processor's cache; or NULL */
 	struct ilist scans;            /* scans that wait for earlier writes to finish */
 	uint64_t write_issued, write_done; /* the tokens of the last write started and the last one finished */
@@ -137,7 +141,7 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 void node_map_saved(struct node *n, const struct map_desc *map);
 void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
-/** End of a round: charges its snapshots, sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
+/** End of a round: charges what the core holds, sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);
 
 /** The client of the request with TOKEN, if its reply was among the last slow ones. Otherwise 0. */

@@ -7,7 +7,6 @@
 #include "replication/model/record.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
-#include "server/sys/workspace.h"
 #include "storage/index_read.h"
 #include "storage/keyspace.h"
 #include "storage/packed_row.h"
@@ -16,8 +15,7 @@ enum {
 	MISSES_MAX = 32, /* of node.read_misses */
 	TRY_ONE_IN = 16,
 	SPARES_MAX = 256,
-	CHARGED_SIZE_MIN = 4096,   /* a smaller result takes no more than the operation that waits for it */
-	DEBT_MAX = 4 << 20,        /* of node.reads_debt */
+	READS_SIZE_MIN = 1 << 20,  /* of node.reads_size, from which on reads wait while the account is full */
 	RESUMED_MAX = 64,          /* reads with the threads while others are postponed */
 	SPARE_SIZE_MAX = 64 << 10, /* a spare read keeps no larger buffer */
 	HELD_SIZE_MIN =
@@ -30,9 +28,9 @@ _Static_assert((int)HELD_SIZE_MIN <= (int)PACKED_ROW_VALUE_MIN, "only a record t
 struct disk_job {
 	struct reader_job reader;
 	struct node *node;
-	struct ilink link;    /* in one of the node's lists */
-	bool is_postponed;    /* a thread has given it back undone */
-	size_t charged, owed; /* of its result: to the budget, or to node.reads_debt */
+	struct ilink link; /* in one of the node's lists */
+	bool is_postponed; /* a thread has given it back undone */
+	size_t charged;    /* for its result */
 };
 
 struct node_read {
@@ -44,25 +42,20 @@ struct node_read {
 	uint32_t took_us;
 };
 
-static bool is_in_debt(const struct node *n)
+static bool is_backlogged(const struct node *n)
 {
-	return atomic_load_explicit(&n->reads_debt, memory_order_relaxed) > DEBT_MAX;
+	return atomic_load_explicit(&n->reads_size, memory_order_relaxed) > READS_SIZE_MIN &&
+	       budget_is_full(n->config.budget, /* size= */ 0);
 }
 
 /** On any thread, as soon as the SIZE of the result is known, so that the other threads stop. */
 static void charge(struct disk_job *job, size_t size)
 {
-	struct budget *budget = job->node->config.budget;
-	KV_ASSERT(job->charged == 0 && job->owed == 0);
-	if (size < CHARGED_SIZE_MIN)
+	if (size <= MEMORY_TRIFLE_SIZE && job->charged == 0)
 		return;
 
-	if (budget_take_within(budget, size, budget_limit(budget) / WORKSPACE_SHARE)) {
-		job->charged = size;
-		return;
-	}
-	job->owed = size;
-	atomic_fetch_add(&job->node->reads_debt, size);
+	atomic_fetch_add(&job->node->reads_size, size - job->charged);
+	budget_settle(job->node->config.budget, BUDGET_OPERATIONS, &job->charged, size);
 }
 
 static void pool(struct node *n, struct disk_job *job)
@@ -84,10 +77,10 @@ static void pool_in_turn(struct node *n, struct disk_job *job)
 		ilist_push_back(&n->postponed, &job->link);
 }
 
-/** A debt belongs to jobs that are yet to come back, so this is called again whenever it leaves some waiting. */
+/** A backlog consists of jobs that are yet to come back, so this is called again whenever it leaves some waiting. */
 static void resume_postponed(struct node *n)
 {
-	while (!ilist_is_empty(&n->postponed) && n->reads_pooled < RESUMED_MAX && !is_in_debt(n))
+	while (!ilist_is_empty(&n->postponed) && n->reads_pooled < RESUMED_MAX && !is_backlogged(n))
 		pool(n, container_of(ilist_pop_front(&n->postponed), struct disk_job, link));
 }
 
@@ -109,12 +102,7 @@ static bool unpool(struct disk_job *job)
 /** The core has had the result of JOB. */
 static void refund(struct disk_job *job)
 {
-	if (job->charged > 0)
-		budget_give(job->node->config.budget, job->charged);
-	if (job->owed > 0)
-		atomic_fetch_sub(&job->node->reads_debt, job->owed);
-	job->charged = job->owed = 0;
-
+	charge(job, 0);
 	resume_postponed(job->node);
 }
 
@@ -133,7 +121,7 @@ static void read_work(struct reader_job *job)
 	struct store *store = read->job.node->config.store;
 	struct slice key = buf_slice(&read->key);
 
-	read->job.is_postponed = is_in_debt(read->job.node);
+	read->job.is_postponed = is_backlogged(read->job.node);
 	if (read->job.is_postponed)
 		return;
 
@@ -151,6 +139,7 @@ static void read_work(struct reader_job *job)
 
 static void read_free(struct node_read *read)
 {
+	charge(&read->job, 0);
 	buf_release(&read->key);
 	buf_release(&read->value);
 	free(read);
@@ -238,7 +227,7 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 		pool(n, &read->job);
 		return;
 	}
-	enum kv_status status = is_in_debt(n) ? KV_AGAIN : try_memory(n, read);
+	enum kv_status status = is_backlogged(n) ? KV_AGAIN : try_memory(n, read);
 	if (status == KV_AGAIN) {
 		striped_count(&n->config.stats->reads_pooled, 1);
 		pool_in_turn(n, &read->job);
@@ -405,6 +394,7 @@ struct node_scan {
 
 static void scan_free(struct node_scan *scan)
 {
+	charge(&scan->job, 0);
 	buf_release(&scan->first);
 	buf_release(&scan->end);
 	buf_release(&scan->filter.bytes);
@@ -447,7 +437,7 @@ static void scan_take(void *owner, const struct store_row *row)
 /** On a thread. Background work has its own pace (chores.h), so only the scans that somebody waits for are postponed. */
 static bool postpones(struct node_scan *scan)
 {
-	scan->job.is_postponed = scan->chore == CHORE_NONE && is_in_debt(scan->job.node);
+	scan->job.is_postponed = scan->chore == CHORE_NONE && is_backlogged(scan->job.node);
 	return scan->job.is_postponed;
 }
 

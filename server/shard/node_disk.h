@@ -6,8 +6,8 @@
  * to the commit thread. Used by node.c only.
  *
  * The problem: a read or a scan learns its size only when it is done, and many threads read faster than one core takes their results.
- * So each result counts in the budget, at its unpacked size, until the core has had it. What finds no room there is the shard's debt.
- * While that is large, reads and clients' scans are postponed: backpressure, so none fails. Each thread may overshoot by one result.
+ * So each result counts in the budget, at its unpacked size, until the core has had it. While the account is full and results
+ * pile up, reads and clients' scans are postponed: backpressure, so none fails. Each thread may overshoot by one result.
  */
 #ifndef KV_SERVER_NODE_DISK_H
 #define KV_SERVER_NODE_DISK_H

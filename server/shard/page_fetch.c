@@ -79,6 +79,7 @@ static void ask(struct shard *s, struct node_waiter *waiter, struct msg *m, enum
 	m->opcode = OP_GET;
 	m->id = 1;
 	m->request.typed = true;
+	m->request.local.room = ROOM_ANY; /* its command has charged the page */
 	m->request.level = step == PAGE_STEP_QUORUM ? LEVEL_STRONG : LEVEL_EVENTUAL;
 	m->request.replies = step == PAGE_STEP_REGION ? REPLIES_LOCAL : REPLIES_ONE; /* never the bucket's */
 	m->request.deadline_ms = (uint32_t)MIN(left_ms + 1, (usec_t)DEADLINE_MAX_MS);

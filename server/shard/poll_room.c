@@ -21,24 +21,11 @@ size_t poll_reply_size(const struct msg *reply)
 
 bool poll_room_on(const struct conn *c, size_t size, uint32_t age)
 {
-	return size <= POLL_SMALL_SIZE ||
-	       (conn_unsent_size(c) < POLL_ROOM_FIRST + MIN(age, POLL_AGE_MAX) * POLL_ROOM_STEP &&
-		conn_can_afford(c, size));
-}
-
-bool poll_transit_enter(_Atomic size_t *transit, size_t size)
-{
-	if (atomic_fetch_add_explicit(transit, size, memory_order_relaxed) < POLL_TRANSIT_SIZE ||
-	    size <= POLL_SMALL_SIZE)
+	if (size <= POLL_SMALL_SIZE || conn_unsent_size(c) + size <= CONN_OUTPUT_FAIR)
 		return true;
-	poll_transit_leave(transit, size);
-	return false;
-}
 
-void poll_transit_leave(_Atomic size_t *transit, size_t size)
-{
-	size_t before = atomic_fetch_sub_explicit(transit, size, memory_order_relaxed);
-	KV_ASSERT(before >= size);
+	return conn_unsent_size(c) < POLL_ROOM_FIRST + MIN(age, POLL_AGE_MAX) * POLL_ROOM_STEP &&
+	       budget_allows(conn_budget(c), BUDGET_REPLIES);
 }
 
 struct msg poll_refusal(struct conn *c, uint16_t opcode, uint64_t id, size_t size, uint32_t age, usec_t now_us)

@@ -8,7 +8,7 @@
  * connection's virtual clock, in order of refusal. A poll counts its refusals in `attempt`, and gets more room each time
  * (aging). Otherwise the watches that were just served, whose next page is ready sooner, would keep the others out.
  *
- * On the thread of the connection's shard, unless noted.
+ * On the thread of the connection's shard.
  */
 #ifndef KV_SERVER_POLL_ROOM_H
 #define KV_SERVER_POLL_ROOM_H
@@ -19,7 +19,6 @@
 #define POLL_ROOM_FIRST   (4u << 20)   /* unsent output of a connection, from which on a poll's reply is dropped */
 #define POLL_ROOM_STEP    (512u << 10) /* more for each attempt */
 #define POLL_AGE_MAX      12u          /* attempts that count */
-#define POLL_TRANSIT_SIZE (32u << 20)  /* replies on their way to one shard from the others */
 #define POLL_RETRY_RATE   (64u << 20)  /* bytes a second of the replies that a connection asks for again */
 #define POLL_RETRY_MAX_US (60 * USEC_PER_SEC)
 #define POLL_BACKOFF_MAX  10u /* doublings of the shortest wait, which is 1 ms at first */
@@ -29,10 +28,6 @@ size_t poll_reply_size(const struct msg *reply);
 
 /** True if C can take a reply of SIZE bytes to a poll that was refused AGE times, and stay open. */
 bool poll_room_on(const struct conn *c, size_t size, uint32_t age);
-
-/** Any thread: counts SIZE bytes into *TRANSIT. False, and nothing counted, if there is no room for them. */
-MUST_USE bool poll_transit_enter(_Atomic size_t *transit, size_t size);
-void poll_transit_leave(_Atomic size_t *transit, size_t size);
 
 /**
  * What C is sent in place of a reply of SIZE bytes that has no room. Reserves the turn that it names. The wait also grows

@@ -18,6 +18,7 @@
 #include "server/meter/process.h"
 #include "server/shard/admin_reset.h"
 #include "server/shard/doors.h"
+#include "server/shard/memory_bound.h"
 #include "server/shard/reserve.h"
 #include "server/shard/shared_watermark.h"
 #include "server/shard/upkeep.h"
@@ -80,16 +81,17 @@ struct server {
 	struct insight *insight;                              /* the HTTP port, or NULL */
 	struct settings settings;                             /* shared */
 	struct budget budget;                                 /* shared */
-	struct server_stats stats;                            /* shared */
-	_Atomic uint64_t holders;                             /* shared: node_event.holders */
-	struct shared_watermark watermarks[SHARDS_MAX];       /* shared: node_event.tick.siblings */
-	uint32_t next_shard;                                  /* private to shard 0's thread */
-	struct reserve reserve;                               /* the same */
-	struct cpu_meter cpu;                                 /* shard 0's thread writes it */
-	struct overview *overview;                            /* shared */
-	_Atomic uint64_t clients_entered;                     /* since the start */
-	struct notify notify;                                 /* private to server_run */
-	struct upkeep upkeep;                                 /* of server_run */
+	struct memory_bound memory_bound;
+	struct server_stats stats;                      /* shared */
+	_Atomic uint64_t holders;                       /* shared: node_event.holders */
+	struct shared_watermark watermarks[SHARDS_MAX]; /* shared: node_event.tick.siblings */
+	uint32_t next_shard;                            /* private to shard 0's thread */
+	struct reserve reserve;                         /* the same */
+	struct cpu_meter cpu;                           /* shard 0's thread writes it */
+	struct overview *overview;                      /* shared */
+	_Atomic uint64_t clients_entered;               /* since the start */
+	struct notify notify;                           /* private to server_run */
+	struct upkeep upkeep;                           /* of server_run */
 	const char *tls_paths[3];
 	struct file_watch tls_watch;   /* of those; private to server_run */
 	usec_t tls_look_us;            /* the same */

@@ -250,6 +250,7 @@ static void on_house(void *data)
 	if (s->index == 0) {
 		reserve_check_times(s, now_us);
 		cpu_meter_turn(&s->server->cpu, now_us);
+		memory_bound_enforce(&s->server->memory_bound, &s->server->budget, now_us);
 	}
 	if (now_us >= s->ask_us) {
 		s->ask_us = now_us + SHARD_ASK_US;
@@ -289,16 +290,19 @@ static void after_round(void *data)
 {
 	struct shard *s = data;
 	s->sched.rounds++;
+	workspace_serve(&s->desk);
 	conn_set_serve(&s->conns);
 	intake_run(s); /* after everything that concerns admitted work */
 	conn_set_flush(&s->conns);
 	clients_trim(&s->clients);
 	intake_flush(s);
 	peer_set_flush(&s->peers);
-	unfolds_charge_writes(s);
 	node_flush(&s->node);
+	workspace_hand_out(&s->server->budget);
 	tell_if_quiet(s);
 }
+
+static void wake_desk(struct workspace_desk *desk) { loop_wake(&container_of(desk, struct shard, desk)->loop); }
 
 static void limit_silent(struct shard *s)
 {
@@ -334,8 +338,8 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	pthread_mutex_init(&s->status_mutex, NULL);
 	traces_init(&s->traces);
 	clients_init(&s->clients);
-	ilist_init(&s->unfolds.all);
-	ilist_init(&s->unfolds.waiting);
+	workspace_desk_init(&s->desk, &server->budget, wake_desk);
+	ilist_init(&s->unfolds);
 	ilist_init(&s->page_fetches);
 	s->hot = xcalloc(1, sizeof *s->hot);
 	s->hot_last = xcalloc(1, sizeof *s->hot_last);
@@ -346,7 +350,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 		      &(struct conn_config){.loop = &s->loop,
 					    .events = conn_events,
 					    .owner = s,
-					    .budget = &server->budget,
+					    .desk = &s->desk,
 					    .stats = &server->stats,
 					    .tls = server->tls,
 					    .clients_certified = server->config->tls_client_auth,
@@ -446,6 +450,7 @@ struct order {
 	const struct catalog *catalog; /* a reference */
 	struct node_origin origin;     /* request */
 	struct parcel request;
+	size_t charged;                        /* for that */
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max, transfer_rate;     /* the same */
 	bool one_read;                         /* the same */
@@ -464,6 +469,7 @@ static struct order *order_new(struct shard *s, void (*run)(struct loop_item *it
 static void order_free(struct order *order)
 {
 	buf_release(&order->bytes);
+	budget_settle(&order->shard->server->budget, BUDGET_OPERATIONS, &order->charged, 0);
 	parcel_release(&order->request);
 	catalog_unref(order->catalog);
 	free(order);
@@ -629,5 +635,6 @@ void shard_post_request(struct shard *s, const struct node_origin *origin, const
 	order->origin = *origin;
 	enum kv_status status = parcel_pack(&order->request, msg);
 	KV_ASSERT(status == KV_OK);
+	order->charged = shard_charge_crossing(s, BUDGET_OPERATIONS, order->request.frame.size);
 	loop_post(&s->loop, &order->item);
 }

@@ -66,12 +66,13 @@ struct shard {
 	const char *stranded; /* read-only: that obstacle, once it has lasted STRANDED_US; otherwise NULL */
 	struct loop loop;     /* private, and all below */
 	pthread_t thread;
+	struct workspace_desk desk;
 	struct node node;
 	struct conn_set conns;
 	struct clients clients;
 	struct peer_set peers;
 	struct intake intake;
-	struct unfolds unfolds;
+	struct ilist unfolds;
 	struct ilist page_fetches;
 	struct loop_timer house;
 	usec_t house_us; /* when it is due */
@@ -86,9 +87,8 @@ struct shard {
 	struct error hello_error; /* text of the HELLO being answered */
 	struct traces traces;     /* any thread, by its own calls */
 	bool draining;
-	_Atomic bool quiet;          /* draining, and nobody waits for an answer */
-	_Atomic usec_t beat_us;      /* is set every SHARD_PUBLISH_US while the loop turns */
-	_Atomic size_t poll_transit; /* bytes of replies to polls that other shards have posted to it */
+	_Atomic bool quiet;     /* draining, and nobody waits for an answer */
+	_Atomic usec_t beat_us; /* is set every SHARD_PUBLISH_US while the loop turns */
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
 	struct buf told[SHARD_TOLD_COUNT];
@@ -116,6 +116,9 @@ void shard_free(struct shard *s);
 
 /** Any thread: true if the loop of some shard has not turned for SHARD_HUNG_US. */
 bool shard_any_hangs(const struct server *server);
+
+/** Any thread: charges a copy of SIZE bytes on its way between shards, if that is worth it. Returns the charge. */
+size_t shard_charge_crossing(struct shard *s, enum budget_use use, size_t size);
 
 /** Any thread: live settings of the shard change. */
 void shard_post_limits(struct shard *s, const struct config *now);
@@ -173,6 +176,9 @@ void shard_route_built(struct shard *s, const struct node_origin *origin, const 
 
 /** Sends MSG, the reply to a request that the core of S has served, to its origin. */
 void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg);
+
+/** The reply that makes the sender of a request wait for SIZE bytes of memory, and send it again (replication/core/room.h). */
+struct msg shard_lack_reply(const struct node_origin *origin, size_t size);
 
 /** For node_origin.catalog_version. */
 uint32_t shard_catalog_version(const struct shard *s);

@@ -4,6 +4,7 @@
 #if __has_include(<jemalloc/jemalloc.h>)
 #include <jemalloc/jemalloc.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <sys/mman.h>
 
 #include "base/base.h"
@@ -68,8 +69,28 @@ void shard_memory_begin(void)
 	(void)mallctl("thread.arena", NULL, NULL, &arena, sizeof arena);
 }
 
+void shard_memory_keep_freed(bool keeps)
+{
+	unsigned count;
+	ssize_t delay_ms = 0;
+	size_t count_size = sizeof count, delay_size = sizeof delay_ms;
+	if (!mallctl || mallctl("arenas.narenas", &count, &count_size, NULL, 0) != 0)
+		return;
+	if (keeps && mallctl("opt.dirty_decay_ms", &delay_ms, &delay_size, NULL, 0) != 0)
+		return;
+
+	/* That fails for an arena that no thread has used yet, which has nothing to return. */
+	for (unsigned arena = 0; arena < count; arena++) {
+		char name[48];
+		snprintf(name, sizeof name, "arena.%u.dirty_decay_ms", arena);
+		(void)mallctl(name, NULL, NULL, &delay_ms, sizeof delay_ms);
+	}
+}
+
 #else
 
 void shard_memory_begin(void) {}
+
+void shard_memory_keep_freed(bool keeps) { (void)keeps; }
 
 #endif

@@ -8,6 +8,8 @@
 #ifndef KV_SERVER_SHARD_MEMORY_H
 #define KV_SERVER_SHARD_MEMORY_H
 
+#include <stdbool.h>
+
 /** How many bytes a shard's keys take when it begins: huge pages are not for a node that is to stay small. */
 #define SHARD_MEMORY_MANY ((size_t)16 << 20)
 
@@ -16,5 +18,8 @@
  * Without jemalloc, or when that has no memory left, the thread allocates as before.
  */
 void shard_memory_begin(void);
+
+/** For all threads: whether freed memory is kept for some seconds, as it is at first, or returned to the kernel at once. */
+void shard_memory_keep_freed(bool keeps);
 
 #endif

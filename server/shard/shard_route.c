@@ -4,7 +4,9 @@
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "proto/request_facts.h"
 #include "proto/untyped.h"
+#include "replication/core/room.h"
 #include "replication/replica/ahead.h"
 #include "server/disk/map_store.h"
 #include "server/shard/dispatch.h"
@@ -21,10 +23,20 @@ struct crossing {
 	struct node_origin origin; /* of a request */
 	node_id from;              /* of a peer's message */
 	usec_t arrived_us;
-	struct msg_local local; /* of a message from another core of this node */
+	struct msg_local local; /* of a request, or of a message from another core of this node */
+	size_t charged;
 	struct frame_header header;
 	uint8_t body[];
 };
+
+size_t shard_charge_crossing(struct shard *s, enum budget_use use, size_t size)
+{
+	if (size <= MEMORY_TRIFLE_SIZE)
+		return 0;
+
+	budget_charge(&s->server->budget, use, size);
+	return size;
+}
 
 static void crossing_run(struct loop_item *item, bool live);
 
@@ -61,6 +73,7 @@ static void crossing_run(struct loop_item *item, bool live)
 			node_message(&s->node, x->from, &msg, x->arrived_us);
 		arena_reset(&s->arena);
 	}
+	budget_settle(&s->server->budget, BUDGET_OPERATIONS, &x->charged, 0);
 	free(x);
 }
 
@@ -70,6 +83,7 @@ static void cross(struct shard *s, uint32_t to, const struct crossing *about, st
 	*x = *about;
 	x->item.run = crossing_run;
 	x->to = s->server->shards[to];
+	x->charged = shard_charge_crossing(s, BUDGET_OPERATIONS, meta.size + value.size);
 	memcpy(x->body, meta.data, meta.size);
 	if (value.size > 0)
 		memcpy(x->body + meta.size, value.data, value.size);
@@ -85,8 +99,11 @@ void shard_route_request(struct shard *s, const struct node_origin *origin, cons
 		unfold_request(s, origin, msg, now_us);
 	else
 		cross(s, to,
-		      &(struct crossing){
-			      .is_request = true, .origin = *origin, .arrived_us = now_us, .header = *header},
+		      &(struct crossing){.is_request = true,
+					 .origin = *origin,
+					 .arrived_us = now_us,
+					 .local.room = origin->room,
+					 .header = *header},
 		      meta, value);
 }
 
@@ -126,12 +143,14 @@ static void leave_admission(struct shard *s, const struct node_origin *origin, b
 		admission_leave(&s->intake.admission, &origin->pass, served, reply_size, clock_mono_us());
 }
 
-/** The bytes of its value, or of the keys and values of its page. */
+/** The bytes of its value, or of the keys and values of its page or its transaction. */
 static size_t result_size(const struct msg_result *result)
 {
 	size_t size = result->value.size;
 	for (uint32_t i = 0; i < result->item_count; i++)
 		size += result->items[i].key.size + result->items[i].value.size;
+	for (uint32_t i = 0; i < result->txn.count; i++)
+		size += result->txn.results[i].value.size;
 	return size;
 }
 
@@ -146,10 +165,13 @@ static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t
 	conn_send(c, &refusal);
 }
 
-/** The answer is MSG, or PARCEL if that is NULL. */
+/** The answer is MSG, or PARCEL if that is NULL. With LACKED_SIZE it is a refusal for want of so much memory. */
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
-			   const struct parcel *parcel)
+			   const struct parcel *parcel, size_t lacked_size)
 {
+	if (origin->kept && intake_takes_back(origin->kept, lacked_size))
+		return;
+
 	struct conn *c = origin->conn != 0 ? conn_find(&s->conns, origin->conn) : NULL;
 	if (!c && (origin->conn != 0 || !origin->waiter))
 		return; /* nobody waits for it any more */
@@ -162,15 +184,15 @@ static void deliver_answer(struct shard *s, const struct node_origin *origin, co
 	}
 	bool is_poll = opcode_has(origin->opcode, IS_POLL);
 	size_t size = !is_poll ? 0 : msg ? poll_reply_size(msg) : parcel->frame.size;
-	if (is_poll && !poll_room_on(c, size, origin->age))
-		refuse_poll(c, origin, size);
+	if (is_poll && (lacked_size > 0 || !poll_room_on(c, size, origin->age)))
+		refuse_poll(c, origin, MAX(size, lacked_size));
 	else if (msg)
 		conn_send(c, msg);
 	else
 		conn_send_bytes(c, buf_slice(&parcel->frame));
 	if (is_poll)
 		c->polls--;
-	else if (c->state != CONN_DEAD)
+	else
 		conn_request_ended(c);
 }
 
@@ -180,7 +202,7 @@ struct answer {
 	struct shard *to;
 	struct node_origin origin;
 	bool served;
-	size_t transit; /* its part of to->poll_transit */
+	size_t lacked_size, charged;
 	struct parcel parcel;
 };
 
@@ -188,11 +210,10 @@ static void answer_run(struct loop_item *item, bool live)
 {
 	struct answer *a = container_of(item, struct answer, item);
 	if (live) {
-		if (a->transit > 0)
-			poll_transit_leave(&a->to->poll_transit, a->transit);
 		leave_admission(a->to, &a->origin, a->served, a->parcel.frame.size);
-		deliver_answer(a->to, &a->origin, NULL, &a->parcel);
+		deliver_answer(a->to, &a->origin, NULL, &a->parcel, a->lacked_size);
 	}
+	budget_settle(&a->to->server->budget, BUDGET_REPLIES, &a->charged, 0);
 	parcel_release(&a->parcel);
 	free(a);
 }
@@ -207,41 +228,17 @@ static void pack_answer(struct parcel *out, const struct msg *msg)
 	KV_ASSERT(status == KV_OK);
 }
 
-/** A poll's reply for which there was no room between the shards. */
-struct dropped {
-	struct loop_item item;
-	struct shard *to;
-	struct node_origin origin;
-	size_t size;
-};
-
-static void dropped_run(struct loop_item *item, bool live)
+static void post_answer(struct shard *to, const struct node_origin *origin, const struct msg *msg,
+			size_t lacked_size)
 {
-	struct dropped *d = container_of(item, struct dropped, item);
-	struct conn *c = live ? conn_find(&d->to->conns, d->origin.conn) : NULL;
-	if (c) {
-		refuse_poll(c, &d->origin, d->size);
-		c->polls--;
-	}
-	free(d);
-}
-
-static void post_answer(struct shard *to, const struct node_origin *origin, const struct msg *msg)
-{
-	size_t transit = opcode_has(origin->opcode, IS_POLL) && !origin->waiter ? poll_reply_size(msg) : 0;
-	if (transit > 0 && !poll_transit_enter(&to->poll_transit, transit)) {
-		struct dropped *d = xmalloc(sizeof *d);
-		*d = (struct dropped){.item.run = dropped_run, .to = to, .origin = *origin, .size = transit};
-		loop_post(&to->loop, &d->item);
-		return;
-	}
 	struct answer *a = xcalloc(1, sizeof *a);
 	a->item.run = answer_run;
 	a->to = to;
 	a->origin = *origin;
 	a->served = is_served(origin, msg);
-	a->transit = transit;
+	a->lacked_size = lacked_size;
 	pack_answer(&a->parcel, msg);
+	a->charged = shard_charge_crossing(to, BUDGET_REPLIES, a->parcel.frame.size);
 	loop_post(&to->loop, &a->item);
 }
 
@@ -287,10 +284,43 @@ static bool may_have_lost_grant(const struct shard *s, const struct node_origin 
 	return catalog && catalog->auth_enabled && shows_keys;
 }
 
+/** False if a reply of SIZE bytes must not be copied now. Every read passes this, whatever has made its reply. */
+static bool reply_has_room(const struct shard *s, const struct node_origin *origin, size_t size)
+{
+	if (size <= MAX(origin->room, MEMORY_TRIFLE_SIZE))
+		return true;
+
+	/* A poll does not queue for memory, so it must not yield to those who do. */
+	if (opcode_has(origin->opcode, IS_POLL))
+		return budget_allows(&s->server->budget, BUDGET_REPLIES);
+
+	return workspace_fits(&s->server->budget, WORKSPACE_WORK, size);
+}
+
+struct msg shard_lack_reply(const struct node_origin *origin, size_t size)
+{
+	return (struct msg){.opcode = origin->opcode,
+			    .reply = true,
+			    .id = origin->id,
+			    .result = {.status = KV_OVERLOADED,
+				       .message = slice_str(ROOM_LACKING_TEXT),
+				       .retry_after_ms = OVERLOAD_RETRY_MS,
+				       .value_size = (uint32_t)MIN(size, (size_t)UINT32_MAX)}};
+}
+
 void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg)
 {
 	struct msg warning, replaced;
 	struct untyped_text text;
+	bool has_result = opcode_body(msg->opcode, /* reply= */ true) == BODY_RESULT;
+	size_t size = has_result ? result_size(&msg->result) : 0;
+	if (origin->may_repeat && !reply_has_room(s, origin, size)) {
+		replaced = shard_lack_reply(origin, size);
+		shard_reply(s, origin, &replaced);
+		return;
+	}
+
+	size_t lacked_size = has_result ? result_lacked_size(&msg->result) : 0;
 	if (origin->untyped && untyped_replace(msg, &text, &replaced))
 		msg = &replaced;
 	if (origin->pass.backlog_ms > 0 && is_served(origin, msg)) {
@@ -309,10 +339,10 @@ void shard_reply(struct shard *s, const struct node_origin *origin, const struct
 		take_own_answer(s, msg);
 	} else if (origin->shard == s->index) {
 		bool served = is_served(origin, msg);
-		leave_admission(s, origin, served, served ? result_size(&msg->result) : 0);
-		deliver_answer(s, origin, msg, NULL);
+		leave_admission(s, origin, served, size);
+		deliver_answer(s, origin, msg, NULL, lacked_size);
 	} else {
-		post_answer(s->server->shards[origin->shard], origin, msg);
+		post_answer(s->server->shards[origin->shard], origin, msg, lacked_size);
 	}
 }
 

@@ -9,7 +9,6 @@
 #include "replication/model/page_limits.h"
 #include "replication/op/op_limits.h"
 #include "replication/txn/command.h"
-#include "replication/txn/page_load.h"
 #include "schema/stored.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/parcel.h"
@@ -27,7 +26,6 @@ struct unfold {
 };
 
 struct unfold_job {
-	struct ilink link; /* while it waits to become heavy */
 	struct shard *shard;
 	struct node_origin origin;
 	usec_t deadline_us;
@@ -39,7 +37,6 @@ struct unfold_job {
 	struct page_fetch *fetch;
 	struct unfold_work work;
 	struct workspace workspace;
-	bool starves;
 	enum unfold_status status; /* of the last run */
 	uint32_t failures;
 	struct {
@@ -48,70 +45,21 @@ struct unfold_job {
 		uint32_t index; /* of the value */
 	} inquiry;              /* into a failed fetch */
 	struct buf lost;        /* see unfold_work */
-	bool heavy;
 };
 
-/* ---- Taking turns ---- */
-
-/** False if J has to wait. Its timer fires when it is its turn, or at its deadline. */
-static bool become_heavy(struct unfold_job *j)
-{
-	struct unfolds *all = &j->shard->unfolds;
-	if (!j->heavy && all->heavy >= UNFOLD_HEAVY_MAX && !j->workspace.leads) {
-		ilist_push_back(&all->waiting, &j->link);
-		loop_timer_set(&j->timer, j->deadline_us);
-		return false;
-	}
-	all->heavy += !j->heavy;
-	j->heavy = true;
-	return true;
-}
-
-static void end_turn(struct unfold_job *j)
-{
-	struct unfolds *all = &j->shard->unfolds;
-	struct ilink *link = j->heavy && all->heavy <= UNFOLD_HEAVY_MAX ? ilist_pop_front(&all->waiting) : NULL;
-	KV_ASSERT(all->heavy >= j->heavy);
-	all->heavy -= j->heavy && !link;
-	j->heavy = false;
-	if (link) {
-		struct unfold_job *next = container_of(link, struct unfold_job, link);
-		next->heavy = true;
-		loop_timer_set(&next->timer, clock_mono_us());
-	}
-}
-
-void unfolds_charge_writes(struct shard *s)
-{
-	struct workspace *w = &s->unfolds.writes;
-	size_t size = page_loads_memory(s->node.core);
-	if (w->leads && size <= PAGE_LOAD_SMALL_SIZE)
-		workspace_release(w, &s->server->budget);
-	bool fits = workspace_resize(w, &s->server->budget, size);
-	page_loads_allow(s->node.core, !fits ? LOAD_ROOM_NONE : w->leads ? LOAD_ROOM_LARGEST : LOAD_ROOM_ALL);
-}
-
 /* ---- Ending ---- */
-
-static void drop_work(struct unfold_job *j)
-{
-	end_turn(j);
-	unfold_work_release(&j->work);
-	page_set_release(&j->pages);
-	arena_release(&j->reply_arena);
-	parcel_release(&j->packed_reply);
-	workspace_release(&j->workspace, &j->shard->server->budget);
-}
 
 static void unfold_free(struct unfold *u)
 {
 	struct unfold_job *j = u->job;
 	if (j) {
-		if (ilink_is_linked(&j->link))
-			ilist_remove(&j->link);
 		loop_timer_release(&j->timer);
 		page_fetch_cancel(j->fetch);
-		drop_work(j);
+		unfold_work_release(&j->work);
+		page_set_release(&j->pages);
+		arena_release(&j->reply_arena);
+		parcel_release(&j->packed_reply);
+		workspace_release(&j->workspace);
 		arena_release(&j->request_arena);
 		buf_release(&j->lost);
 		free(j);
@@ -123,8 +71,7 @@ static void unfold_free(struct unfold *u)
 
 void unfolds_release(struct shard *s)
 {
-	workspace_release(&s->unfolds.writes, &s->server->budget);
-	for (struct ilink *link; (link = ilist_first(&s->unfolds.all));)
+	for (struct ilink *link; (link = ilist_first(&s->unfolds));)
 		unfold_free(container_of(link, struct unfold, link));
 }
 
@@ -263,31 +210,16 @@ static void fetch(struct unfold_job *j)
 	j->fetch = page_fetch_start(j->shard, &j->pages, reach, j->deadline_us, on_fetched, j);
 }
 
-/** False if J has to wait for memory. */
+/** False if J has ended for lack of memory. What its sender holds for it is charged already. */
 static bool charge(struct unfold_job *j)
 {
-	if (workspace_resize(&j->workspace, &j->shard->server->budget,
-			     j->packed_reply.frame.size + unfold_work_memory(&j->work)))
+	size_t size = j->packed_reply.frame.size + unfold_work_memory(&j->work);
+	if (workspace_resize(&j->workspace, size - MIN(size, (size_t)j->origin.room)))
 		return true;
-	drop_work(j);
-	page_set_init(&j->pages, node_core_page_cache(j->shard->node.core));
-	j->starves = true;
-	j->status = UNFOLD_AGAIN;
-	loop_timer_set(&j->timer, clock_mono_us() + WORKSPACE_POLL_US);
-	return false;
-}
 
-/** A reply that does not fit would cost the client its connection. */
-static void deliver(struct unfold_job *j)
-{
-	struct budget *budget = &j->shard->server->budget;
-	size_t size = j->work.size + j->work.out.size;
-	workspace_release(&j->workspace, budget);
-	if (status_class(j->reply.result.status) == STATUS_DONE && size > WORKSPACE_SMALL_SIZE &&
-	    budget_passes(budget, size, budget_limit(budget)))
-		refuse(j->shard, &j->origin, KV_OVERLOADED, WORKSPACE_FULL_TEXT);
-	else
-		finish(j->shard, &j->origin, &j->reply);
+	const struct msg reply = shard_lack_reply(&j->origin, size);
+	finish(j->shard, &j->origin, &reply);
+	return false;
 }
 
 /** May be called from inside a reply. */
@@ -295,12 +227,12 @@ static void run(struct unfold_job *j)
 {
 	j->status = unfold_work_run(&j->work);
 	if (j->status == UNFOLD_DONE) {
-		deliver(j);
+		/* The reply takes the place of the work, so it needs no turn of its own. */
+		j->origin.room = MAX(j->origin.room, workspace_room(&j->workspace));
+		finish(j->shard, &j->origin, &j->reply);
 		return;
 	}
 	if (!charge(j))
-		return;
-	if ((j->status == UNFOLD_PAUSED || page_set_missing(&j->pages) > UNFOLD_LIGHT_PAGES) && !become_heavy(j))
 		return;
 	if (j->status == UNFOLD_MISSING)
 		fetch(j);
@@ -311,22 +243,12 @@ static void run(struct unfold_job *j)
 static void on_timer(void *data)
 {
 	struct unfold_job *j = data;
-	struct budget *budget = &j->shard->server->budget;
-	if (j->starves && clock_mono_us() + ANSWER_MARGIN_MAX_US >= j->deadline_us) {
-		refuse(j->shard, &j->origin, KV_OVERLOADED, WORKSPACE_FULL_TEXT);
-		return;
-	}
-	j->starves = j->starves && !workspace_resume(&j->workspace, budget);
-	if (j->starves) {
-		loop_timer_set(&j->timer, clock_mono_us() + WORKSPACE_POLL_US);
-	} else if (clock_mono_us() >= j->deadline_us) {
+	if (clock_mono_us() >= j->deadline_us) {
 		refuse(j->shard, &j->origin, KV_UNAVAILABLE,
 		       "the pages of a large collection could not be read in time; try again, raise the timeout, or read less of it");
 	} else if (j->status == UNFOLD_AGAIN) {
-		if (opcode_has(j->origin.opcode, IS_POLL)) { /* it may be parked */
-			end_turn(j);
-			workspace_release(&j->workspace, budget);
-		}
+		if (opcode_has(j->origin.opcode, IS_POLL)) /* it may be parked */
+			workspace_release(&j->workspace);
 		ask_core(j->shard, &j->origin, &j->request, j->origin.unfold->arrived_us);
 	} else if (j->status == UNFOLD_MISSING) {
 		fetch(j);
@@ -340,6 +262,7 @@ static struct unfold_job *job_new(struct shard *s, const struct node_origin *ori
 	struct unfold_job *j = xcalloc(1, sizeof *j);
 	j->shard = s;
 	j->origin = *origin;
+	j->workspace.desk = &s->desk;
 	parcel_open(&origin->unfold->request, &j->request_arena, &j->request);
 	usec_t time_ms = j->request.request.deadline_ms ? j->request.request.deadline_ms : DEADLINE_DEFAULT_MS;
 	time_ms += opcode_has(origin->opcode, IS_POLL) ? UNFOLD_POLL_MS : 0;
@@ -376,7 +299,7 @@ static void begin_work(struct unfold_job *j, const struct msg *reply)
 				       .lost = &j->lost,
 				       .pages = &j->pages,
 				       .size_max = j->shard->conns.config.value_size_max,
-				       .gathers = j->failures > 0 && (j->heavy || !j->origin.unfold->computes)};
+				       .gathers = j->failures > 0};
 	run(j);
 }
 
@@ -444,7 +367,7 @@ static void start(struct shard *s, struct node_origin origin, const struct msg *
 	*u = (struct unfold){.arrived_us = arrived_us,
 			     .computes = computes,
 			     .filters = request_lists_pages(m->opcode, &m->request)};
-	ilist_push_back(&s->unfolds.all, &u->link);
+	ilist_push_back(&s->unfolds, &u->link);
 	const char *flaw = computes ? command_flaw(m) : NULL;
 	if (flaw || parcel_pack(&u->request, m) != KV_OK)
 		refuse(s, &origin, KV_INVALID, flaw ? flaw : "the request is too large");

@@ -12,19 +12,16 @@
  * A local read looks for pages in its region, and goes beyond it only from that second failure on: a ballot may have left the root there
  * without them.
  *
- * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time. A request that finds no
- * working memory (server/sys/workspace.h) drops its work, waits, and asks the core again.
+ * Long work pauses every few milliseconds. A request that finds no memory drops its work, and waits on the shard of its client
+ * (replication/core/room.h).
  * For the thread of the shard whose core serves the request.
  */
 #ifndef KV_SERVER_SHARD_UNFOLD_H
 #define KV_SERVER_SHARD_UNFOLD_H
 
 #include "server/shard/node.h"
-#include "server/sys/workspace.h"
 
 enum {
-	UNFOLD_HEAVY_MAX = 4,
-	UNFOLD_LIGHT_PAGES = 8,        /* a request that lacks more at once is heavy */
 	UNFOLD_GATHER_SIZE = 64 << 20, /* bytes of pages that a request may hold in order to outrun the flushes */
 	UNFOLD_POLL_MS = 10000,        /* what a poll gets beyond its deadline */
 	UNFOLD_PAUSE_MS_MAX = 50,      /* before the core is asked again */
@@ -32,20 +29,11 @@ enum {
 
 struct shard;
 
-struct unfolds {
-	struct ilist all, waiting;
-	uint32_t heavy;
-	struct workspace writes; /* of all that the core evaluates on pages */
-};
-
 /** Gives the request M to the core. */
 void unfold_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us);
 
 /** Takes the core's REPLY, and passes it to shard_reply, now or later. */
 void unfold_reply(struct shard *s, const struct node_origin *origin, const struct msg *reply);
-
-/** After each round of the loop: charges what the core holds for writes on pages, and tells the core whether they may go on. */
-void unfolds_charge_writes(struct shard *s);
 
 /** Forgets all requests, when the loop has ended. */
 void unfolds_release(struct shard *s);

@@ -133,9 +133,14 @@ static const struct metric metrics[] = {
 	      PART("result=\"suppressed\"", NUMBER(audit_suppressed))),
 	COUNTER("kvd_log_lines_dropped_total", NUMBER(log_lines_dropped),
 		"Log lines that standard error did not take"),
-	GAUGE("kvd_inflight_bytes", NUMBER(buffer_bytes), METRIC_ONE, "Memory used by connection buffers"),
-	GAUGE("kvd_inflight_bytes_max", NUMBER(buffer_bytes_max), METRIC_ONE,
-	      "Memory limit for connection buffers (limits.memory)"),
+	GAUGE("kvd_inflight_bytes", NUMBER(buffer_bytes), METRIC_ONE, "Memory held for clients and other nodes"),
+	GAUGE("kvd_inflight_bytes_max", NUMBER(buffer_bytes_max), METRIC_ONE, "Limit of that (limits.memory)"),
+	GAUGE("kvd_memory_waiting_requests", NUMBER(memory_waiting), METRIC_ONE,
+	      "Requests that wait for that memory"),
+	GAUGE("kvd_memory_bound_bytes", NUMBER(memory_bound_bytes), METRIC_ONE,
+	      "The most memory that the node and its script processes take with these settings"),
+	GAUGE("kvd_machine_memory_bytes", NUMBER(machine_memory_bytes), METRIC_ONE,
+	      "Memory of the machine or container when the node started"),
 	/* Strong operations. */
 	PARTS("kvd_strong_rounds_total", METRIC_COUNTER, "kind",
 	      "Paxos rounds of strong operations: fast (no prepare), full (with prepare), conflict "

@@ -69,6 +69,9 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	store_stats(server->store, &store);
 	n->buffer_bytes = budget_used(&server->budget);
 	n->buffer_bytes_max = budget_limit(&server->budget);
+	n->memory_waiting = workspace_waiting_count(&server->budget);
+	n->memory_bound_bytes = memory_bound_size(&server->memory_bound, &server->budget);
+	n->machine_memory_bytes = server->memory_bound.machine_size;
 	n->connections_max = atomic_load(&server->connections_max);
 	n->connections_wanted = atomic_load(&server->connections_wanted);
 	n->open_files_max = server->open_files_max;

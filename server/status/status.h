@@ -25,6 +25,9 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	SERVER_COUNTERS(X)                                                                                         \
 	X(buffer_bytes) /* gauge */                                                                                \
 	X(buffer_bytes_max)                                                                                        \
+	X(memory_waiting)                                                                                          \
+	X(memory_bound_bytes)                                                                                      \
+	X(machine_memory_bytes)                                                                                    \
 	X(connections_max)                                                                                         \
 	X(connections_wanted)                                                                                      \
 	X(open_files_max)                                                                                          \

@@ -1,92 +1,103 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How much memory the buffers of all connections, the links to other nodes, the requests that wait for admission and
- * the commands at work (workspace.h) may take together. Shared by all shards; any thread.
+ * The node's one account of memory, limits.memory: all that it holds for clients and other nodes, by use.
+ *
+ * Memory is charged when it is allocated and refunded when it is freed, so a charge never fails. What keeps the account within its limit is
+ * that large things are asked for first: by a client's request through a workspace (workspace.h), and by all else through budget_allows.
+ *
+ * The problem: if every use stopped at the limit, memory that waits for another use would never be freed. So each use that others wait for
+ * has a reserve, within which it goes on whatever the total is. Each of them empties by itself, as disks write and clients read.
+ *
+ * Shared by all shards; any thread.
  */
 #ifndef KV_SERVER_BUDGET_H
 #define KV_SERVER_BUDGET_H
 
-#include <stdatomic.h>
+#include <pthread.h>
 
+#include "base/ilist.h"
 #include "base/striped.h"
 
-struct budget {
-	struct striped used;     /* private */
-	struct striped links;    /* private: the part of it that links to other nodes hold */
-	_Atomic uint64_t limit;  /* may change while in use */
-	_Atomic bool has_leader; /* private to workspace.h */
+enum budget_use {
+	BUDGET_INPUT,    /* what clients have sent, until it is answered */
+	BUDGET_REPLIES,  /* what requests gather and make, until the client has read it */
+	BUDGET_KEPT,     /* subscriptions, scripts and their idle processes, and replies behind an unfinished one */
+	BUDGET_MESSAGES, /* published, until the subscribers have read them */
+	BUDGET_OPERATIONS,   /* the values of the cores' operations */
+	BUDGET_TRANSACTIONS, /* and of their transactions and commands on pages */
+	BUDGET_WRITES,       /* on their way to the disk */
+	BUDGET_PEER_INPUT,   /* messages of other nodes that have arrived in part */
+	BUDGET_LINKS,        /* unsent messages to other nodes */
+	/* What replicas remember of recent writes. It is not in the total: it uses what is free of twice the limit, and is dropped early. */
+	BUDGET_HISTORY,
+	BUDGET_USES,
 };
+
+enum workspace_stage { WORKSPACE_WORK, WORKSPACE_INPUT, WORKSPACE_STAGES };
+
+struct budget {
+	_Atomic uint64_t limit;    /* may change while in use */
+	_Atomic bool is_overdrawn; /* the process is near its bound, so the total has only a part of the limit */
+	struct striped held[BUDGET_USES]; /* private */
+
+	/* private to workspace.c */
+	pthread_mutex_t mutex;
+	struct budget_queue {
+		struct ilist waiting; /* oldest first */
+		_Atomic uint32_t count;
+		bool has_leader;
+	} queues[WORKSPACE_STAGES];
+	uint64_t last_age;
+};
+
+void budget_init(struct budget *budget, uint64_t limit);
 
 static inline uint64_t budget_limit(const struct budget *budget)
 {
 	return atomic_load_explicit(&budget->limit, memory_order_relaxed);
 }
 
-/** Takes SIZE bytes if all that is taken stays within SHARE; false and nothing taken otherwise. */
-MUST_USE static inline bool budget_take_within(struct budget *budget, size_t size, uint64_t share)
+static inline void budget_charge(struct budget *budget, enum budget_use use, size_t size)
 {
-	striped_add(&budget->used, (int64_t)size);
-	if (!striped_exceeds(&budget->used, share))
-		return true;
-	striped_add(&budget->used, -(int64_t)size);
-	return false;
+	striped_add(&budget->held[use], (int64_t)size);
 }
 
-/** The same within the limit. */
-MUST_USE static inline bool budget_take(struct budget *budget, size_t size)
+static inline void budget_refund(struct budget *budget, enum budget_use use, size_t size)
 {
-	return budget_take_within(budget, size, budget_limit(budget));
+	striped_add(&budget->held[use], -(int64_t)size);
 }
 
-/**
- * The same for a client, whose input may take three quarters of the limit at most: what other nodes send always finds room, or values
- * would no longer reach this replica while clients are slow.
- */
-MUST_USE static inline bool budget_take_client(struct budget *budget, size_t size)
+/** Something that was charged with *CHARGED bytes holds SIZE now. */
+static inline void budget_settle(struct budget *budget, enum budget_use use, size_t *charged, size_t size)
 {
-	return budget_take_within(budget, size, budget_limit(budget) / 4 * 3);
+	if (size != *charged)
+		striped_add(&budget->held[use], (int64_t)size - (int64_t)*charged);
+	*charged = size;
 }
 
-/** The same for a request that waits for admission: half of the limit, so that newer ones can still be read. */
-MUST_USE static inline bool budget_take_waiting(struct budget *budget, size_t size)
+/** True if the total, with SIZE bytes more, is within so many EIGHTHS of the limit. */
+bool budget_is_within(const struct budget *budget, uint64_t size, unsigned eighths);
+
+/** The same for what USE alone holds. */
+bool budget_use_is_within(const struct budget *budget, enum budget_use use, uint64_t size, unsigned eighths);
+
+/** From here on, large requests of clients take turns. The last quarter is for small ones and for other nodes. */
+static inline bool budget_is_full(const struct budget *budget, uint64_t size)
 {
-	return budget_take_within(budget, size, budget_limit(budget) / 2);
+	return !budget_is_within(budget, size, 6);
 }
 
-/** Takes SIZE bytes even beyond the limit: for answers, which free more than they take. False if now over it. */
-static inline bool budget_take_always(struct budget *budget, size_t size)
+static inline bool budget_is_exhausted(const struct budget *budget) { return !budget_is_within(budget, 0, 8); }
+
+/** True if USE may grow: the account is not exhausted, or the use is within its reserve. */
+bool budget_allows(const struct budget *budget, enum budget_use use);
+
+/** These read a cache line of every thread, so they are not for each request. */
+uint64_t budget_used(const struct budget *budget);
+
+static inline uint64_t budget_held(const struct budget *budget, enum budget_use use)
 {
-	striped_add(&budget->used, (int64_t)size);
-	return !striped_exceeds(&budget->used, budget_limit(budget));
+	return striped_sum(&budget->held[use]);
 }
-
-static inline void budget_give(struct budget *budget, size_t size) { striped_add(&budget->used, -(int64_t)size); }
-
-/** Links to other nodes take what they have queued, and queue no more once they hold a quarter of the limit. */
-static inline void budget_take_link(struct budget *budget, size_t size)
-{
-	striped_add(&budget->links, (int64_t)size);
-	budget_take_always(budget, size);
-}
-
-static inline void budget_give_link(struct budget *budget, size_t size)
-{
-	striped_add(&budget->links, -(int64_t)size);
-	budget_give(budget, size);
-}
-
-static inline bool budget_links_are_full(const struct budget *budget)
-{
-	return budget_limit(budget) < 4 || striped_exceeds(&budget->links, budget_limit(budget) / 4 - 1);
-}
-
-/** True if SIZE bytes more would pass SHARE. */
-static inline bool budget_passes(const struct budget *budget, uint64_t size, uint64_t share)
-{
-	return size > share || striped_exceeds(&budget->used, share - size);
-}
-
-/** Reads a cache line of every thread, so not for each request. */
-static inline uint64_t budget_used(const struct budget *budget) { return striped_sum(&budget->used); }
 
 #endif

@@ -16,6 +16,10 @@ server_sources += files(
   'release.c',
   'socket_owner.c',
 )
+budget_sources += files(
+  'budget.c',
+  'workspace.c',
+)
 config_sources += files(
   'address.c',
   'unit_sandbox.c',

@@ -1,70 +1,91 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The working memory of one command: what it holds while it waits for pages or lets others run.
+ * The memory that a client's request asks for, and the node's queue for it: a counting semaphore with a FIFO queue, and one overdraft.
  *
- * The problem: a command learns its size only as it goes. If all went on, a few dozen unions would exhaust the machine. If all that
- * find the memory full waited or failed, none might finish, and one that is larger than limits.memory never could.
+ * The problem: if all large requests went on, a few dozen would exhaust the machine. If all that find the account full waited or failed,
+ * none might finish, and one that is larger than limits.memory never could.
  *
- * So commands grow only until a third of the budget is in use. The first that needs more becomes the node's leader, which works outside
- * the budget, within the limits of one command (collection/limits.h). Any other frees what it holds, waits, and starts again.
- * No waiter holds memory, so there is no deadlock. A workspace is for one thread; zeroed, it is empty.
+ * So they wait in the order of their age. If the oldest does not fit, it goes on regardless, as the leader, which works outside the account
+ * within the limits of one request. The next leader follows when it has ended and the unread replies have room. Small requests pass the queue.
+ *
+ * A request passes two stages, each with its own queue and leader: it is received, and then it runs. There is no deadlock, since a leader
+ * waits only for a later stage, for disks, for other nodes' reserves (budget.h), and for clients to read, which are cut if they do not.
+ * Whoever waits must hold nothing else that a leader may need: no lock, claim or process.
+ *
+ * A workspace and its desk belong to one thread. Nothing here fails.
  */
 #ifndef KV_SERVER_SYS_WORKSPACE_H
 #define KV_SERVER_SYS_WORKSPACE_H
 
-#include "base/types.h"
+#include "proto/msg.h"
 #include "server/sys/budget.h"
 
-#define WORKSPACE_SHARE      3u
-#define WORKSPACE_SMALL_SIZE (256u << 10)        /* is charged, but never waits: a command on a few items */
-#define WORKSPACE_POLL_US    (5 * USEC_PER_MSEC) /* between two calls of workspace_resume */
-#define WORKSPACE_FULL_TEXT  "the node has reached limits.memory; retry later"
+#define WORKSPACE_SMALL_SIZE                                                                                       \
+	(256u << 10) /* passes the queue until the account is nearly exhausted; MEMORY_TRIFLE_SIZE always does */
 
-struct workspace {
-	bool leads; /* read-only. The rest is private */
-	size_t taken, reserved, refused;
+#define WORKSPACE_UNREAD_SIZE (32u << 20) /* of replies that leaders may leave behind, beyond the limit */
+
+/** Where the workspaces of one thread are told that it is their turn. */
+struct workspace_desk {
+	struct budget *budget;
+	void (*wake)(struct workspace_desk *desk); /* any thread: has the owner call workspace_serve soon */
+	struct ilist served;                       /* private, and below */
+	_Atomic bool has_served;
 };
 
-/** Gives back the memory and the lead. */
-static inline void workspace_release(struct workspace *w, struct budget *budget)
+/** The owner sets the first three, and zeroes the rest. */
+struct workspace {
+	struct workspace_desk *desk;
+	enum workspace_stage stage;
+	void (*resume)(struct workspace *w);
+	bool waits, leads; /* read-only, and the next */
+	size_t reserved;   /* what it has waited for; it stays charged until the release */
+	size_t charged;    /* private, and below */
+	uint64_t age;
+	size_t wanted;
+	enum { TURN_QUEUED, TURN_FITS, TURN_LEADS } turn;
+	struct ilink link;
+};
+
+void workspace_desk_init(struct workspace_desk *desk, struct budget *budget,
+			 void (*wake)(struct workspace_desk *desk));
+
+/** True if a request that has not waited may take SIZE bytes now. */
+bool workspace_fits(const struct budget *budget, enum workspace_stage stage, size_t size);
+
+/** True if no request can lead until clients have read their replies. */
+bool workspace_awaits_readers(const struct budget *budget);
+
+/** W holds SIZE bytes, whether they fit or not. */
+void workspace_hold(struct workspace *w, size_t size);
+
+/** The same if they fit, or if W can lead at once. False, and nothing has changed, if it has to wait. */
+MUST_USE bool workspace_resize(struct workspace *w, size_t size);
+
+/** Queues W, which keeps the age of its first wait. `resume` is called from workspace_serve, when W may hold SIZE bytes. */
+void workspace_wait(struct workspace *w, size_t size);
+
+/** What to ask for after SIZE bytes were lacking: values are copied on their way, and one that grows should not have to ask often. */
+static inline size_t workspace_plenty(size_t size) { return 2 * size; }
+
+/** For msg_local.room. */
+static inline uint32_t workspace_room(const struct workspace *w)
 {
-	if (w->taken > 0)
-		budget_give(budget, w->taken);
-	if (w->leads)
-		atomic_store(&budget->has_leader, false);
-	*w = (struct workspace){.refused = w->refused};
+	return w->leads ? ROOM_ANY : (uint32_t)MIN(w->charged, (size_t)ROOM_ANY);
 }
 
-/** The command holds SIZE bytes now. If this returns false, it has to free them and release W. */
-MUST_USE static inline bool workspace_resize(struct workspace *w, struct budget *budget, size_t size)
-{
-	size = MAX(size, w->reserved);
-	if (w->leads || size == w->taken)
-		return true;
-	if (size < w->taken) {
-		budget_give(budget, w->taken - size);
-	} else if (size <= WORKSPACE_SMALL_SIZE) {
-		budget_take_always(budget, size - w->taken);
-	} else if (!budget_take_within(budget, size - w->taken, budget_limit(budget) / WORKSPACE_SHARE)) {
-		w->refused = size;
-		if (atomic_exchange(&budget->has_leader, true))
-			return false;
-		workspace_release(w, budget);
-		return w->leads = true;
-	}
-	w->taken = size;
-	return true;
-}
+/** Gives back the memory, the lead and the place in the queue. W can be used again. */
+void workspace_release(struct workspace *w);
 
-/** True if a command that was refused may start again: as the leader, or with twice as much, so that it repeats little work. */
-MUST_USE static inline bool workspace_resume(struct workspace *w, struct budget *budget)
+/** Hands out the memory that has been freed. Every thread that refunds any calls this before it sleeps. */
+void workspace_hand_out(struct budget *budget);
+
+/** Resumes the workspaces of DESK whose turn it is. */
+void workspace_serve(struct workspace_desk *desk);
+
+static inline uint32_t workspace_waiting_count(const struct budget *budget)
 {
-	KV_ASSERT(w->refused > 0 && w->taken == 0 && !w->leads);
-	if (budget_passes(budget, 2 * w->refused, budget_limit(budget) / WORKSPACE_SHARE))
-		return w->leads = !atomic_exchange(&budget->has_leader, true);
-	w->taken = w->reserved = 2 * w->refused;
-	budget_take_always(budget, w->taken);
-	return true;
+	return budget->queues[WORKSPACE_WORK].count + budget->queues[WORKSPACE_INPUT].count;
 }
 
 #endif

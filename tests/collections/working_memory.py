@@ -32,7 +32,7 @@ def fill(c):
 
 
 def crowd(c, ask, expected):
-    """ASK returns a result, or None if it was refused for memory. Some must finish, in little memory."""
+    """All must finish, in little memory."""
     with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
         process = f'/proc/{int(file.read())}'
 
@@ -43,22 +43,22 @@ def crowd(c, ask, expected):
     before = peak()
     results = together([ask] * CLIENTS)
     grown = peak() - before
-    print(f'# {results.count(expected)} of {CLIENTS} finished; {before >> 20} MiB grew by {grown >> 20}')
-    equal(set(results) - {None}, {expected})
+    print(f'# {before >> 20} MiB grew by {grown >> 20}')
+    equal(set(results), {expected})
     claim(grown, '<', LIMIT + CLIENTS * SIZE * 2 // 3)
 
 
 def count_items(c, *words):
     with connect(c) as r:
         reply = r(*words)
-    return len(reply) if isinstance(reply, list) else None if reply.startswith('-TRYAGAIN') else reply
+    return len(reply) if isinstance(reply, list) else reply
 
 
 def natively(c, words, expected):
     def ask():
         code, out, talk = c.run('do', *PATIENT, '--', *words, seconds=120)
         if code != 0:
-            return None if 'limits.memory' in talk or 'too many large' in talk else talk
+            return talk
         return out.count(b'\n') if len(out) > ITEM_SIZE else int(out)
     crowd(c, ask, expected)
 
@@ -80,8 +80,8 @@ def so_do_scripts_and_each_writes_once(c):
         with connect(c) as r:
             key = f'runs{next(names)}'
             reply = r('EVAL', script, 0, key)
-            equal(r('INCRBY', key, 0), ':0' if reply.startswith('-TRYAGAIN') else ':1')
-        return None if reply.startswith('-TRYAGAIN') else reply
+            equal(r('INCRBY', key, 0), ':1')
+        return reply
     crowd(c, ask, f':{ITEMS}')
 
 

@@ -167,7 +167,7 @@ def a_subscriber_whose_node_missed_messages_is_disconnected(c):
         equal(complete('PING'), [b'pong', b''])
 
 
-def a_message_that_finds_no_memory_after_its_commit_leaves_a_gap(c):
+def messages_that_exceed_the_memory_after_their_commit_leave_no_gap(c):
     def limit(size):
         c.must('config', 'set', 'limits.memory', size, '--node', 'n1')
 
@@ -175,8 +175,8 @@ def a_message_that_finds_no_memory_after_its_commit_leaves_a_gap(c):
     with subscriber(c, 1, 'SUBSCRIBE', 'gap') as listener, connect(c) as r:
         limit('64MiB')
         try:
-            contains(r.pipeline([['MULTI'], *large, ['EXEC']])[-1][0], '-TRYAGAIN')
-            contains(until_closed(listener)[-1], 'messages from another node were lost')
+            equal(r.pipeline([['MULTI'], *large, ['EXEC']])[-1], [':0'] * 3)
+            equal([r('PUBLISH', 'gap', 'next'), listener.read()[2]], [':1', b'next'])
         finally:
             limit('256MiB')
 
@@ -248,7 +248,7 @@ TESTS = [a_message_reaches_every_node_and_shard_once_and_in_order,
          names_and_the_patterns_of_a_node_are_limited,
          a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody,
          a_subscriber_whose_node_missed_messages_is_disconnected,
-         a_message_that_finds_no_memory_after_its_commit_leaves_a_gap,
+         messages_that_exceed_the_memory_after_their_commit_leave_no_gap,
          subscribers_outlive_another_node_and_hear_it_when_it_is_back,
          a_node_that_is_cut_off_sends_its_clients_away,
          a_channel_needs_the_grant_of_its_key_in_database_0]

@@ -10,7 +10,7 @@ import threading
 
 from helpers import wire
 from helpers.claims import claim
-from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import PATIENCE, connect, together
 
 NODES = int(os.environ.get('NODES', 1))
@@ -20,7 +20,6 @@ ABSENT = [f'absent{n}' for n in range(64)]  # before the others, they make a nod
 EVENTUAL = 'KV.CONSISTENCY', 'eventual'
 CLIENTS = 16
 GROWTH_MAX = 150 << 20  # the values take 244 MiB
-GATHERED_MAX = 16 << 20  # each shard lets one read hold so much; GROWTH_MAX has room for two
 PAGES_EACH = 2
 LEVEL_FIELD, DEADLINE_FIELD, BUCKET_FIELD, PARTITION_FIELD = 5, 7, 13, 50
 OVERLOADED = 5
@@ -103,13 +102,11 @@ def mgets_that_fit_all_succeed(c):
         return reply == list(map(value, keys)) if isinstance(reply, list) else reply
     groups = [LARGE[8 * n:8 * n + 8] for n in range(CLIENTS)]
     asks = [lambda keys=keys: ask(keys) for keys in groups]
-    growth_max = GROWTH_MAX + (int(SEVERAL_SHARDS) - 2) * GATHERED_MAX
-    equal(in_little_memory(c, *asks, growth_max=growth_max), [True] * CLIENTS)
+    equal(in_little_memory(c, *asks), [True] * CLIENTS)
 
 
-def eventual_mgets_read_again_what_they_cannot_keep(c):
-    """Both replies fit the limit together, but not the third of it in which values may wait for their turn."""
-    groups = [ABSENT + LARGE[8 * n:8 * n + 8] for n in range(2)]
+def eventual_mgets_that_fit_all_succeed(c):
+    groups = [ABSENT + LARGE[8 * n:8 * n + 8] for n in range(CLIENTS)]
     replies = in_little_memory(c, *[last_reply(c, EVENTUAL, ('MGET', *keys)) for keys in groups])
     equal([reply[len(ABSENT):] == list(map(value, keys[len(ABSENT):])) for reply, keys in zip(replies, groups)],
           [True] * len(groups))
@@ -136,13 +133,13 @@ def pages_of_scans_wait_for_memory(c):
 
 TESTS = [exists_holds_no_values, an_mget_stops_at_its_limit, so_does_an_eventual_one, so_does_a_script,
          so_does_a_transaction, mgets_that_fit_all_succeed, many_eventual_mgets_count_the_values_that_come_early,
-         eventual_mgets_read_again_what_they_cannot_keep, pages_of_scans_wait_for_memory]
+         eventual_mgets_that_fit_all_succeed, pages_of_scans_wait_for_memory]
 
 
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd, nodes=NODES)
     # Freed memory goes back at once, so that no case hides in what the one before has left.
-    cluster.environment.update(KVD_SHARDS=SEVERAL_SHARDS, KVD_LIMITS_MEMORY='64MiB', KVD_STORAGE_CACHE_SIZE='8MiB',
+    cluster.environment.update(KVD_SHARDS='8', KVD_LIMITS_MEMORY='64MiB', KVD_STORAGE_CACHE_SIZE='8MiB',
                                KVD_STORAGE_RECORD_CACHE_SIZE='8MiB', KVD_STORAGE_READER_THREADS='4',
                                MALLOC_CONF='dirty_decay_ms:0,muzzy_decay_ms:0')
     with cluster:

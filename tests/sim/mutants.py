@@ -57,7 +57,7 @@ TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice'
        'batchone', 'batchlocked', 'lockskipped'}
 
 # What only connections of the Redis port show: hunted with --port.
-PORT = {'portorder', 'portscript', 'portback', 'portlost', 'portwake', 'oldlock'}
+PORT = {'portorder', 'portscript', 'portback', 'portlost', 'portwake', 'oldlock', 'memorylead', 'memoryleak'}
 
 # What only large collections show: hunted with --pages.
 PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}

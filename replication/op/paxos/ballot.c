@@ -489,6 +489,8 @@ static void update_promised(struct node_core *core, struct op *op, uint32_t posi
 	if (!quorum_add(&op->quorum, position, promised))
 		return;
 	if (promised) {
+		if (op_ends_without_room(core, op, a->record.value.size))
+			return;
 		if (!op_note_record(core, op, position, m)) {
 			update_again(core, op);
 			return;

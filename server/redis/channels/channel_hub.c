@@ -14,7 +14,6 @@
 #define RESP_LISTEN_IDLE_US      (60 * USEC_PER_SEC) /* a node listens this long after its last subscriber has left */
 #define RESP_CHANNEL_TICK_US     (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
 #define CUT_OFF_TEXT             "the node cannot reach half of the cluster; connect to another node"
-#define NO_MEMORY_TEXT           "the node had no memory for a message"
 #define LOG_INTERVAL_US          (10 * USEC_PER_SEC)
 
 _Static_assert(RESP_PUBLISH_WINDOW_SIZE + VALUE_SIZE_MAX <= PEERQ_SIZE_MAX, "a healthy link drops no message");
@@ -118,7 +117,7 @@ static bool is_cut_off(const struct channel_hub *hub, usec_t now_us)
 
 static void request_free(struct channel_request *r)
 {
-	budget_give(r->hub->budget, r->size);
+	budget_refund(r->hub->budget, BUDGET_REPLIES, r->size);
 	buf_release(&r->rows);
 	free(r);
 }
@@ -181,14 +180,6 @@ static void disconnect_subscribers(struct channel_hub *hub, const char *why)
 	}
 }
 
-static uint64_t deliver(struct channel_hub *hub, const struct msg_channel *m)
-{
-	uint64_t count;
-	if (!topics_deliver(hub->topics, m, &count))
-		disconnect_subscribers(hub, NO_MEMORY_TEXT);
-	return count;
-}
-
 /* ---- PUBLISH and questions ---- */
 
 static void set_awaited(struct channel_request *r, node_id node, bool awaited)
@@ -219,7 +210,7 @@ static void launch(struct channel_hub *hub, struct channel_request *r, usec_t no
 	if (r->msg.opcode == OP_PUBLISH) {
 		r->msg.channel.run = hub->run;
 		r->msg.channel.sequence = ++hub->sequence;
-		r->count = deliver(hub, &r->msg.channel);
+		r->count = topics_deliver(hub->topics, &r->msg.channel);
 	} else if (r->msg.opcode == OP_TOPICS) {
 		r->truncated = !topics_list(hub->topics, &r->msg.channel, &r->rows);
 	}
@@ -408,7 +399,7 @@ static void take_message(struct channel_hub *hub, node_id from, const struct msg
 		hub->serve_clients(hub->shard, from, m);
 		return;
 	} else if (advance(hub, from, m)) {
-		reply.channel.count = deliver(hub, &m->channel);
+		reply.channel.count = topics_deliver(hub->topics, &m->channel);
 	}
 	if (!m->reply && may_send(hub, from))
 		peer_send(&hub->shard->peers, from, &reply);
@@ -427,14 +418,12 @@ static void run_request(struct loop_item *item, bool live)
 	settle(hub, now_us);
 }
 
-/** A copy of M, or NULL. */
-static struct channel_request *request_new(struct channel_hub *hub, const struct msg *m,
-					   bool (*take)(struct budget *budget, size_t size))
+/** A copy of M. It counts like a reply, so commands that could make more of them wait while they pile up. */
+static struct channel_request *request_new(struct channel_hub *hub, const struct msg *m)
 {
 	struct slice name = m->channel.name, value = m->channel.value;
 	size_t size = sizeof(struct channel_request) + name.size + value.size;
-	if (!take(hub->budget, size))
-		return NULL;
+	budget_charge(hub->budget, BUDGET_REPLIES, size);
 	struct channel_request *r = xmalloc(size);
 	*r = (struct channel_request){.hub = hub, .msg = *m, .size = size};
 	r->msg.value_in = NULL;
@@ -444,43 +433,14 @@ static struct channel_request *request_new(struct channel_hub *hub, const struct
 	return r;
 }
 
-struct skip {
-	struct loop_item item;
-	struct channel_hub *hub;
-};
-
-static void run_skip(struct loop_item *item, bool live)
-{
-	struct skip *skip = container_of(item, struct skip, item);
-	if (live) {
-		skip->hub->sequence++;
-		disconnect_subscribers(skip->hub, NO_MEMORY_TEXT);
-	}
-	free(skip);
-}
-
-/** Leaves a gap in place of a message that is dropped after its transaction has committed. */
-static void post_skip(struct channel_hub *hub)
-{
-	struct skip *skip = xmalloc(sizeof *skip);
-	*skip = (struct skip){.item.run = run_skip, .hub = hub};
-	loop_post(&hub->shard->loop, &skip->item);
-}
-
-bool channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
+void channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
 		     const struct msg_channel *body)
 {
 	KV_ASSERT(asker->done || opcode == OP_PUBLISH);
-	struct channel_request *r =
-		request_new(hub, &(struct msg){.opcode = opcode, .channel = *body}, budget_take_waiting);
-	if (!r && !asker->done)
-		post_skip(hub);
-	if (!r)
-		return false;
+	struct channel_request *r = request_new(hub, &(struct msg){.opcode = opcode, .channel = *body});
 	r->asker = *asker;
 	r->item.run = run_request;
 	loop_post(&hub->shard->loop, &r->item);
-	return true;
 }
 
 static void run_message(struct loop_item *item, bool live)
@@ -494,11 +454,11 @@ static void run_message(struct loop_item *item, bool live)
 	request_free(r);
 }
 
-/* A message that finds no memory is lost like one on a broken link. A node without the port publishes nothing. */
+/* The publisher's window bounds what it can send. A node without the port publishes nothing. */
 void channel_hub_hear(struct shard *s, node_id from, const struct msg *m)
 {
 	struct channel_hub *hub = s->server->resp ? s->server->resp->channels : NULL;
-	struct channel_request *r = hub && from < NODES_MAX ? request_new(hub, m, budget_take) : NULL;
+	struct channel_request *r = hub && from < NODES_MAX ? request_new(hub, m) : NULL;
 	if (r) {
 		r->from = from;
 		r->item.run = run_message;

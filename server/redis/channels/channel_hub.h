@@ -31,7 +31,7 @@ struct channel_request;
 struct channel_asker {
 	struct shard *shard;
 	uint64_t conn;                           /* its handle */
-	void (*done)(struct channel_request *r); /* NULL: nobody waits, and the request is never refused */
+	void (*done)(struct channel_request *r); /* NULL: nobody waits */
 	void *owner;
 };
 
@@ -80,11 +80,10 @@ bool channel_hub_has_listeners(const struct channel_hub *hub);
 
 /**
  * On the asker's thread: starts OPCODE, one of proto/msg_channel.h, with a copy of BODY. The messages of one shard keep
- * their order. `done` never runs inside this call. False if limits.memory has no room; a message for which nobody
- * waits then counts as lost.
+ * their order. `done` never runs inside this call.
  */
-MUST_USE bool channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
-			      const struct msg_channel *body);
+void channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
+		     const struct msg_channel *body);
 
 /* For server/api, on the thread of S, also on a node without the Redis port. */
 

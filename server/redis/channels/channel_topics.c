@@ -217,8 +217,10 @@ struct delivery_leg {
 	uint32_t shard;
 };
 
-/** A message on its way to the shards. The last of them frees it. */
+/** A message on its way to the shards. It is freed when they have run, and the last subscriber has been sent it. */
 struct topic_delivery {
+	struct outq_share share;
+	struct budget *budget;
 	struct topics *table;
 	struct matches matches;
 	struct slice channel, message;
@@ -235,13 +237,19 @@ static void run_leg(struct loop_item *item, bool live)
 		const struct ilist *list = &d->matches.topics[i]->members[leg->shard];
 		for (struct ilink *link = ilist_first(list); link; link = ilist_next(list, link)) {
 			struct topic_member *m = container_of(link, struct topic_member, in_topic);
-			m->events->message(m, d->channel, d->message);
+			m->events->message(m, d->channel, d->message, &d->share);
 		}
 	}
 	if (atomic_fetch_sub(&d->legs_left, 1) > 1)
 		return;
 	release_matches(d->table, &d->matches);
-	budget_give(&d->table->server->budget, d->size);
+	outq_share_unref(&d->share);
+}
+
+static void delivery_free(struct outq_share *share)
+{
+	struct topic_delivery *d = container_of(share, struct topic_delivery, share);
+	budget_refund(d->budget, BUDGET_MESSAGES, d->size);
 	free(d);
 }
 
@@ -250,33 +258,35 @@ static struct slice copy_to(uint8_t *at, struct slice bytes)
 	return slice_of(bytes.size > 0 ? memcpy(at, bytes.data, bytes.size) : at, bytes.size);
 }
 
-bool topics_deliver(struct topics *t, const struct msg_channel *m, uint64_t *ret_count)
+uint64_t topics_deliver(struct topics *t, const struct msg_channel *m)
 {
 	struct matches found = match(t, m);
 	uint32_t legs = (uint32_t)__builtin_popcountll(found.shards);
 	size_t size =
 		sizeof(struct topic_delivery) + legs * sizeof(struct delivery_leg) + m->name.size + m->value.size;
-	size_t taken = size + found.capacity * sizeof(struct topic *);
-	*ret_count = 0;
-	if (legs == 0 || !budget_take(&t->server->budget, taken)) {
+	if (legs == 0) {
 		release_matches(t, &found);
-		return legs == 0;
+		return 0;
 	}
+
 	struct topic_delivery *d = xmalloc(size);
 	uint8_t *bytes = (uint8_t *)&d->legs[legs];
 	d->table = t;
 	d->matches = found;
 	d->channel = copy_to(bytes, m->name);
 	d->message = copy_to(bytes + m->name.size, m->value);
-	d->size = taken;
+	d->share = (struct outq_share){.refs = 1, .free = delivery_free};
+	d->budget = &t->server->budget;
+	d->size = size + found.capacity * sizeof(struct topic *);
+	budget_charge(d->budget, BUDGET_MESSAGES, d->size);
 	atomic_init(&d->legs_left, legs);
-	*ret_count = found.members;
+
 	for (uint32_t i = 0; i < legs; i++, found.shards &= found.shards - 1) {
 		uint32_t shard = (uint32_t)__builtin_ctzll(found.shards);
 		d->legs[i] = (struct delivery_leg){.item.run = run_leg, .delivery = d, .shard = shard};
 		loop_post(&t->server->shards[shard]->loop, &d->legs[i].item);
 	}
-	return true;
+	return found.members;
 }
 
 /* ---- Rows ---- */

@@ -12,6 +12,7 @@
 #define KV_SERVER_REDIS_CHANNEL_TOPICS_H
 
 #include "base/bytes.h"
+#include "server/link/outq.h"
 #include "server/shard/shard.h"
 
 struct topics;
@@ -20,7 +21,8 @@ struct topic_member;
 
 /** Called on the member's shard. They may not remove any member. */
 struct topic_events {
-	void (*message)(struct topic_member *m, struct slice channel, struct slice message);
+	void (*message)(struct topic_member *m, struct slice channel, struct slice message,
+			struct outq_share *owner);             /* of MESSAGE */
 	void (*lost)(struct topic_member *m, const char *why); /* it may have missed messages */
 };
 
@@ -55,8 +57,8 @@ bool topics_is_empty(struct topics *t);
 /** The members that a message on the channel of M would reach. */
 uint64_t topics_count(struct topics *t, const struct msg_channel *m);
 
-/** Posts M to them and sets their number. False if limits.memory has no room for it; then none gets it. */
-MUST_USE bool topics_deliver(struct topics *t, const struct msg_channel *m, uint64_t *ret_count);
+/** Posts M to them and returns their number. */
+uint64_t topics_deliver(struct topics *t, const struct msg_channel *m);
 
 /** On the thread of S: calls `lost` for all of its members. */
 void topics_lose(struct topics *t, struct shard *s, const char *why);

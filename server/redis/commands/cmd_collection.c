@@ -111,8 +111,9 @@ static void write_one(struct resp_call *call)
 	if (operand->size > pure.size_max)
 		resp_call_fail(call, RESP_TOO_LARGE " the arguments have %zu bytes, but limits.value_size is %u",
 			       operand->size, pure.size_max);
-	if (!resp_command_check_level(call, pure.command->flags) || !resp_call_charge(call, operand->size))
+	if (!resp_command_check_level(call, pure.command->flags))
 		return;
+	resp_call_charge(call, operand->size);
 	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
 	call->op.prefers_view =
 		!call->session->bucket.policy.strong_writes && pure.seed % RESP_LARGE_SIZE < 4 * operand->size;

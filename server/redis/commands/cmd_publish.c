@@ -44,11 +44,10 @@ void cmd_publish(struct resp_call *call)
 	} else if (!call->queued) {
 		if (admit(call))
 			resp_channel_ask(call, OP_PUBLISH, &m, on_published);
-	} else if (channel_hub_ask(shard->server->resp->channels, &(struct channel_asker){.shard = shard},
-				   OP_PUBLISH, &m)) {
-		reply_count(call);
 	} else {
-		resp_call_fail(call, RESP_MEMORY_ERROR);
+		channel_hub_ask(shard->server->resp->channels, &(struct channel_asker){.shard = shard}, OP_PUBLISH,
+				&m);
+		reply_count(call);
 	}
 }
 

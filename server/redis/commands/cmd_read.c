@@ -28,8 +28,7 @@ static void keep_value(struct resp_call *call, const struct msg_result *result)
 		resp_reply_array(&call->reply, call->op.step_count);
 	call->tally += (int64_t)size;
 	if (call->tally > RESP_LIST_SIZE_MAX)
-		resp_call_fail(call, RESP_TOO_LARGE " the values exceed %u MiB; get fewer keys at a time",
-			       RESP_LIST_SIZE_MAX >> 20);
+		resp_call_fail(call, RESP_TOO_LARGE " " RESP_LIST_TOO_LARGE_TEXT);
 	else
 		append_value(&call->reply, call->session->resp3, result);
 }

@@ -46,10 +46,9 @@ static void set_notifications(struct resp_call *call)
 		const struct channel_asker asker = {s->shard, s->conn->handle, on_others_set,
 						    call->queued ? NULL : call};
 		call->plan = &plan;
-		if (!channel_hub_ask(s->shard->server->resp->channels, &asker, OP_REDIS_CLIENTS,
-				     &(struct msg_channel){.value = buf_slice(&words)}))
-			resp_call_fail(call, RESP_MEMORY_ERROR);
-		else if (!call->queued)
+		channel_hub_ask(s->shard->server->resp->channels, &asker, OP_REDIS_CLIENTS,
+				&(struct msg_channel){.value = buf_slice(&words)});
+		if (!call->queued)
 			resp_call_suspend(call);
 	}
 	if (!call->failed && call->pending == 0)

@@ -110,8 +110,9 @@ static void visit(struct resp_call *call, struct commands_walk *walk, struct wal
 			doom(w, item->bucket, item->key);
 		return;
 	case WALK_KEYS:
-		if (!resp_glob_match(call->glob, item->key) || !resp_call_charge(call, item->key.size))
+		if (!resp_glob_match(call->glob, item->key))
 			return;
+		resp_call_charge(call, item->key.size);
 		resp_reply_bulk(&walk->keys, item->key);
 		if (++walk->count > count_max || walk->keys.size > size_max)
 			resp_call_fail(call, RESP_TOO_LARGE " more than %u keys or %u MiB match; use SCAN",

@@ -84,7 +84,7 @@ static bool needs_own_commit(const struct facts *f, const struct facts *next)
 static bool is_full(const struct facts *f, const struct facts *next)
 {
 	const struct resp_pipeline *p = f->first->pipeline;
-	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : p->window;
+	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : RESP_WINDOW_SIZE;
 	return next->count > f->first->queue->room || next->steps > RESP_BATCH_STEPS ||
 	       next->keys > TXN_RECORD_KEYS_MAX || next->size > TXN_RECORD_SIZE ||
 	       next->reads * p->reply_size > results_max;

@@ -96,6 +96,7 @@ void resp_collection_abandon(struct resp_view *v)
 	struct view_command *c = TAKE_PTR(v->command);
 	if (!c)
 		return;
+	v->command_memory = 0;
 	resp_request_cancel_all(&v->reads); /* no key is read while a command runs */
 	v->read_count = 0;
 	coll_abandon(&c->call);
@@ -192,10 +193,9 @@ static bool charge(struct resp_view *v, const struct resp_op *op, bool is_done)
 		v->draft_memory += size - c->keys[i]->draft_memory;
 		c->keys[i]->draft_memory = size;
 	}
-	size_t size = is_done ? (op->pipeline ? 0 : c->out.size)
-			      : coll_call_memory(&c->call) + page_set_memory(&c->pages);
-	v->lacks_memory |= !workspace_resize(v->workspace, v->engine->budget, v->draft_memory + size);
-	return !v->lacks_memory;
+	v->command_memory = is_done ? (op->pipeline ? 0 : c->out.size)
+				    : coll_call_memory(&c->call) + page_set_memory(&c->pages);
+	return resp_view_charge(v);
 }
 
 static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)

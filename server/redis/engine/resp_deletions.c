@@ -104,7 +104,6 @@ struct resp_deletions *resp_deletions_new(struct resp_view *view, uint64_t user)
 static void drop_entries(struct resp_deletions *d)
 {
 	KV_ASSERT(ilist_is_empty(&d->requests));
-	budget_give(d->engine->budget, d->size);
 	d->size = 0;
 	d->list.latest = d->first = d->last = NULL;
 	hmap_release(&d->entries);
@@ -131,6 +130,8 @@ void resp_deletions_begin(struct resp_deletions *d)
 	for (struct resp_deletions_entry *e = d->first; e; e = e->next)
 		e->deleted = e->matters = e->assumed = false;
 }
+
+size_t resp_deletions_memory(const struct resp_deletions *d) { return d->size; }
 
 uint32_t resp_deletions_count(const struct resp_deletions *d) { return d->list.count; }
 
@@ -241,10 +242,10 @@ static struct resp_deletions_entry *entry_of(struct resp_deletions *d, uint32_t 
 	*(d->last ? &d->last->next : &d->first) = e;
 	d->last = e;
 	d->size += size;
-	if (!budget_take_always(d->engine->budget, size))
+	if (d->size > MAX(budget_limit(resp_engine_budget(d->engine)), (uint64_t)RESP_VIEW_SIZE_MAX))
 		resp_view_fail(
 			d->view, KV_OVERLOADED,
-			slice_str("the keys to delete do not fit into limits.memory; retry later, or raise it"));
+			slice_str("the keys to delete do not fit into limits.memory; delete fewer, or raise it"));
 	return e;
 }
 

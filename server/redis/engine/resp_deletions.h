@@ -23,6 +23,8 @@ void resp_deletions_free(struct resp_deletions *d);
 /** An attempt begins, which has deleted nothing yet. */
 void resp_deletions_begin(struct resp_deletions *d);
 
+size_t resp_deletions_memory(const struct resp_deletions *d);
+
 /** The keys that this attempt has deleted. */
 uint32_t resp_deletions_count(const struct resp_deletions *d);
 

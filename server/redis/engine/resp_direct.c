@@ -8,14 +8,11 @@
 #include "server/redis/engine/resp_local.h"
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
-#include "server/sys/workspace.h"
 
 struct resp_direct_slot {
 	uint32_t index;
 	uint64_t hash;
 	struct msg_result *result;   /* a copy, while an earlier step has none */
-	size_t dropped_size;         /* of such a result, if there was no memory for it */
-	bool is_dropped;             /* then, until the step is sent again */
 	bool peeks;                  /* see must_peek */
 	bool has_peeked, was_absent; /* according to that read */
 	struct version held;         /* the origin of its delete, if that is held and the read follows it */
@@ -26,7 +23,9 @@ struct direct {
 	struct ilist requests;
 	struct resp_timer timer;
 	uint32_t sent, taken, width;
-	size_t kept_size; /* of the values in the slots, which the budget counts */
+	size_t kept_size;         /* of the values in the slots, which the budget counts */
+	size_t kept_strings_size; /* of those that the reply will contain */
+	struct resp_room room;
 	bool stopped;
 	struct buf operand;         /* of a read that this node completes with the pages (server/shard/unfold.h) */
 	struct msg_result *failure; /* a copy */
@@ -40,7 +39,8 @@ static void direct_free(struct direct *d)
 	for (uint32_t i = d->taken; i < d->sent; i++)
 		free(d->slots[i % d->width].result);
 	if (d->kept_size > 0)
-		budget_give(d->op->pipeline->engine->budget, d->kept_size);
+		budget_refund(resp_engine_budget(d->op->pipeline->engine), BUDGET_KEPT, d->kept_size);
+	resp_room_release(&d->room);
 	free_ptr(&d->failure);
 	buf_release(&d->operand);
 	free(d);
@@ -143,6 +143,7 @@ static void send_step(struct direct *d, struct resp_direct_slot *slot)
 	struct resp_request *r =
 		resp_pipeline_request(d->op->pipeline, d->op->writes && !slot->peeks ? OP_PUT : OP_GET, &events, d);
 	r->data = slot;
+	r->memory.room = &d->room;
 	r->insists = d->op->returns;
 	r->available = d->op->policy.available;
 	r->retries = d->op->hurried || slot->peeks ? RETRIES_IN_DOUBT : RETRIES_USUAL;
@@ -200,36 +201,28 @@ static void take(struct direct *d, const struct msg_result *result)
 	struct resp_op *op = d->op;
 	size_t before = op->reply_size;
 	d->stopped = !op->events->take(op, d->taken++, result);
+	d->room.held = op->reply_size + d->kept_size;
 	resp_pipeline_expect(op->pipeline, MAX(result->value.size, op->reply_size - MIN(before, op->reply_size)));
-}
-
-/** False if a value of SIZE bytes, which has come for SLOT before its turn, must not be kept. Otherwise the budget counts it. */
-static bool charge_early(struct direct *d, const struct resp_direct_slot *slot, size_t size)
-{
-	struct budget *budget = d->op->pipeline->engine->budget;
-	bool is_small = d->kept_size + size <= WORKSPACE_SMALL_SIZE;
-	bool was_asked_for = size <= slot->dropped_size; /* by resend_dropped, which knew the size */
-
-	/* A write cannot be repeated for its result. */
-	if (d->op->writes || is_small || was_asked_for) {
-		budget_take_always(budget, size);
-		return true;
-	}
-
-	return budget_take_within(budget, size, budget_limit(budget) / WORKSPACE_SHARE);
 }
 
 static void keep_early(struct direct *d, struct resp_direct_slot *slot, const struct msg_result *result)
 {
-	KV_ASSERT(!slot->result && !slot->is_dropped);
-
-	if (!charge_early(d, slot, result->value.size)) {
-		slot->is_dropped = true;
-		slot->dropped_size = result->value.size;
-		return;
-	}
-	d->kept_size += result->value.size;
+	KV_ASSERT(!slot->result);
 	slot->result = copy_result(result);
+
+	budget_charge(resp_engine_budget(d->op->pipeline->engine), BUDGET_KEPT, result->value.size);
+	d->kept_size += result->value.size;
+	d->kept_strings_size += result->type == VALUE_STRING ? result->value.size : 0;
+	d->room.held += result->value.size;
+}
+
+/** A step has to wait for its turn, and with RESULT those that do would exceed any reply. */
+static bool outgrows_reply(const struct direct *d, const struct resp_direct_slot *slot,
+			   const struct msg_result *result)
+{
+	bool is_early = !d->stopped && slot->index != d->taken;
+	return is_early && !d->op->writes && result->type == VALUE_STRING &&
+	       d->kept_strings_size + result->value.size > RESP_LIST_SIZE_MAX;
 }
 
 static void take_kept(struct direct *d)
@@ -237,28 +230,9 @@ static void take_kept(struct direct *d)
 	while (!d->stopped && d->slots[d->taken % d->width].result) {
 		CLEANUP(free_ptr) struct msg_result *kept = TAKE_PTR(d->slots[d->taken % d->width].result);
 		d->kept_size -= kept->value.size;
-		budget_give(d->op->pipeline->engine->budget, kept->value.size);
+		d->kept_strings_size -= kept->type == VALUE_STRING ? kept->value.size : 0;
+		budget_refund(resp_engine_budget(d->op->pipeline->engine), BUDGET_KEPT, kept->value.size);
 		take(d, kept);
-	}
-}
-
-/** If the step whose turn it is has lost its result, reads that again, and a small amount of those behind it. */
-static void resend_dropped(struct direct *d)
-{
-	if (d->stopped || !d->slots[d->taken % d->width].is_dropped)
-		return;
-
-	size_t size = 0;
-	for (uint32_t i = d->taken; i < d->sent; i++) {
-		struct resp_direct_slot *slot = &d->slots[i % d->width];
-		if (!slot->is_dropped)
-			continue;
-
-		size += slot->dropped_size;
-		if (i > d->taken && size > WORKSPACE_SMALL_SIZE)
-			return;
-		slot->is_dropped = false;
-		send_step(d, slot);
 	}
 }
 
@@ -309,7 +283,11 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 		leave_to_view(d);
 		return;
 	}
-	if (!retry_is_decided(result)) {
+	const struct msg_result too_large = {.status = KV_TOO_LARGE,
+					     .message = slice_str(RESP_LIST_TOO_LARGE_TEXT)};
+	if (outgrows_reply(d, slot, result))
+		result = &too_large;
+	if (!retry_is_decided(result) || result == &too_large) {
 		d->failure = d->failure ? d->failure : copy_result(result);
 		d->failure->in_doubt = r->in_doubt || (d->stopped && d->failure->in_doubt);
 		d->stopped = true;
@@ -323,7 +301,6 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 		keep_early(d, slot, result);
 	}
 	take_kept(d);
-	resend_dropped(d);
 	advance(&d->timer);
 }
 
@@ -339,6 +316,7 @@ void resp_direct_start(struct resp_op *op)
 	d->slots[0].hash = op->hash;
 	d->slots[0].peeks = must_peek(op, 0);
 	ilist_init(&d->requests);
+	resp_room_init(&d->room, op->pipeline->engine);
 	send_step(d, &d->slots[0]);
 	while (send_next(d))
 		continue;

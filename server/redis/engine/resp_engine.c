@@ -7,7 +7,7 @@
 
 void resp_engine_init(struct resp_engine *e, uint64_t seed)
 {
-	KV_ASSERT(e->host && e->core && e->budget && e->claims);
+	KV_ASSERT(e->host && e->core && e->desk && e->claims);
 	rng_init(&e->rng, seed);
 	e->keys_max = TXN_KEYS_MAX;
 	lanes_init(&e->lanes, e->host->secret(e) | 1);

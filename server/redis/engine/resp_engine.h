@@ -35,7 +35,7 @@
 #include "proto/lanes.h"
 #include "replication/node_core.h"
 #include "server/redis/syntax/resp_limits.h"
-#include "server/sys/budget.h"
+#include "server/sys/workspace.h"
 
 #define RESP_WINDOW_SIZE       (4u << 20)   /* bytes expected in the replies to a connection's requests in flight */
 #define RESP_REPLY_GUESS_FIRST (256u << 10) /* the size expected of a reply before any was seen */
@@ -44,7 +44,6 @@
 #define RESP_YIELD_US          100u                /* the length of that pause */
 #define RESP_PAUSE_US          (10 * USEC_PER_MSEC) /* between attempts of a command that waits for its bucket or its turn */
 #define RESP_POLL_US           (USEC_PER_MSEC / 2) /* between checks of whether a claim has ended */
-#define RESP_SMALL_SIZE        4096u               /* a call or view up to this size is never refused for memory */
 #define RESP_WRITER_SLOTS      32768u
 #define RESP_CONTENDED_SLOTS   1024u
 
@@ -75,7 +74,7 @@ struct resp_engine {
 	/* The host sets these before resp_engine_init. They outlive the engine. */
 	const struct resp_host *host;
 	struct node_core *core; /* only for its limits, map, catalog and page cache */
-	struct budget *budget;
+	struct workspace_desk *desk;
 	struct resp_claims *claims; /* shared by all shards of the node */
 
 	struct rng rng;
@@ -98,7 +97,6 @@ struct resp_engine {
 	usec_t unserved_until_us;
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */
-	size_t expected_size;                      /* the sum of its pipelines' */
 	usec_t contended_us[RESP_CONTENDED_SLOTS]; /* until then, optimism does not pay */
 	uint64_t large[RESP_CONTENDED_SLOTS];      /* the hash itself, if the key has held a large collection */
 };
@@ -111,6 +109,8 @@ void resp_engine_release(struct resp_engine *e);
 
 /** Does the work that is due, for about RESP_SLICE_US. Not from inside a core's reply. */
 void resp_engine_tick(struct resp_engine *e);
+
+static inline struct budget *resp_engine_budget(const struct resp_engine *e) { return e->desk->budget; }
 
 static inline usec_t resp_engine_now_us(struct resp_engine *e) { return e->host->now_us(e); }
 

@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "proto/request_flags.h"
+#include "replication/core/room.h"
 #include "replication/pages/flusher.h"
 #include "server/redis/engine/resp_batch.h"
 #include "server/redis/engine/resp_claims.h"
@@ -12,11 +13,12 @@
 #include "server/redis/engine/resp_view.h"
 #include "server/redis/engine/resp_wait.h"
 
-#define RESP_FLUSH_WAIT_US (20 * USEC_PER_MSEC) /* the longest that an attempt lets flushes go first */
-#define RESP_GROUP_WARY    8u  /* attempts that wait for each script to end, after one has not ended as usual */
-#define RESP_SPARED_MAX    3u  /* commits lost to flushes that do not count as contention */
-#define RESP_GUESS_LOSSES  32u /* lost attempts after which a view presumes no key */
-#define RESP_LONG_US       (RESP_CLAIM_MAX_US / 2) /* an attempt that executes for so long has to renew its claims */
+#define RESP_FLUSH_WAIT_US  (20 * USEC_PER_MSEC) /* the longest that an attempt lets flushes go first */
+#define RESP_GROUP_WARY     8u  /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_SPARED_MAX     3u  /* commits lost to flushes that do not count as contention */
+#define RESP_PROGRAM_COPIES 3u  /* of a value on its way to a script, before its process reports it */
+#define RESP_GUESS_LOSSES   32u /* lost attempts after which a view presumes no key */
+#define RESP_LONG_US        (RESP_CLAIM_MAX_US / 2) /* an attempt that executes for so long has to renew its claims */
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 
@@ -60,8 +62,8 @@ struct group {
 	usec_t flushed_us;       /* when one was last seen to be working off a backlog of flushes */
 	struct resp_claimant claimant;
 	struct resp_view view;
-	struct workspace workspace;
-	usec_t starved_us;            /* since when it has lacked working memory; 0: it has not */
+	struct resp_room memory;
+	usec_t starved_us;            /* since when it waits for that */
 	struct resp_request *request; /* the commit */
 	struct resp_deletions *deletions;
 	struct resp_op *deleting; /* the only member while there are deletions; NULL once it has left */
@@ -173,8 +175,7 @@ static void reset(struct group *g)
 {
 	send_back(g, next_in(&g->members, NULL));
 	resp_view_release(&g->view);
-	resp_view_init(&g->view, g->engine, &g->timer);
-	g->view.workspace = &g->workspace;
+	resp_view_init(&g->view, g->engine, &g->memory);
 	g->view.local = g->is_local;
 	g->view.presumes = !g->is_local && g->losses < RESP_GUESS_LOSSES;
 	if (g->deleting)
@@ -412,8 +413,6 @@ static void commit(struct group *g)
 		first ? resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ false) : NULL;
 	g->a.executed_us = resp_engine_now_us(g->engine);
 	g->a.phase = claimed ? PHASE_DELAYED : PHASE_COMMIT;
-	if (g->workspace.leads) /* an outage may keep the commit waiting for long */
-		workspace_release(&g->workspace, g->engine->budget);
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
 	if (claimed)
 		resp_claimant_claim(&g->claimant, claimed);
@@ -518,7 +517,7 @@ static void fail(struct group *g)
 		while ((op = next_in(&g->members, NULL)))
 			finish(op, &failure);
 		/* The line has waited out this deadline too. */
-		while (resp_failure_hurries(&failure) && (op = next_in(&g->waiting, op)))
+		while (resp_failure_is_outage(&failure) && (op = next_in(&g->waiting, op)))
 			op->hurried = true;
 	}
 }
@@ -650,8 +649,7 @@ static void lose(struct group *g)
 static void end_attempt(struct group *g)
 {
 	bool has_failed = g->view.failure.status != KV_OK;
-	workspace_release(&g->workspace, g->engine->budget);
-	g->starved_us = 0;
+	resp_room_release(&g->memory);
 	if (g->view.outdated) {
 		g->a.verdict = VIEW_CONFLICT;
 		g->a.conflict = g->view.outdated;
@@ -683,7 +681,7 @@ static void group_free(struct group *g)
 	resp_timer_set(g->engine, &g->watchdog, USEC_NEVER);
 	resp_deletions_free(g->deletions);
 	resp_view_release(&g->view);
-	workspace_release(&g->workspace, g->engine->budget);
+	resp_room_release(&g->memory);
 	ilist_remove(&g->link);
 	free(g);
 }
@@ -706,29 +704,49 @@ static void commit_deletions(struct group *g)
 	}
 }
 
+static bool lacks_memory(struct group *g)
+{
+	const struct resp_op *op = g->a.current;
+	g->view.owner_memory = g->a.reply_size + (op ? op->reply_size : 0);
+	if (op && op->events->run)
+		g->view.owner_memory += op->program_memory + RESP_PROGRAM_COPIES * g->view.largest_size;
+	return !resp_view_charge(&g->view);
+}
+
 static void starve(struct group *g)
 {
 	COVER(port_starved);
 	if (g->a.current)
 		isolate(g);
+	resp_claimant_end(&g->claimant);
+	if (g->deleting) {
+		resp_deletions_free(g->deletions);
+		g->deletions = resp_deletions_new(&g->view, g->deleting->pipeline->user);
+	}
 	reset(g);
-	workspace_release(&g->workspace, g->engine->budget);
-	g->starved_us = g->starved_us != 0 ? g->starved_us : resp_engine_now_us(g->engine);
+
+	g->memory.held = 0;
+	resp_room_wait(&g->memory);
+	g->starved_us = resp_engine_now_us(g->engine);
 	g->a.phase = PHASE_STARVED;
 }
 
-/** False while G waits for working memory. */
+/** False while G waits for memory, which uses up none of its operations' time. */
 static bool end_starving(struct group *g)
 {
-	usec_t now_us = resp_engine_now_us(g->engine);
-	bool resumes = ilist_is_empty(&g->waiting) || workspace_resume(&g->workspace, g->engine->budget);
-	if (!resumes && now_us < g->starved_us + RESP_DEADLINE_US && !g->engine->host->is_stopping(g->engine)) {
-		resp_timer_set(g->engine, &g->timer, now_us + WORKSPACE_POLL_US);
+	if (g->memory.space.waits && !ilist_is_empty(&g->waiting))
 		return false;
-	}
+
+	if (g->memory.space.waits)
+		resp_room_release(&g->memory);
+	for (struct resp_op *op = NULL; (op = next_in(&g->waiting, op));)
+		op->started_us = resp_engine_now_us(g->engine);
+
+	const struct resp_op *first = next_in(&g->waiting, NULL);
+	bool gives_up = first && resp_pipeline_gives_up(first->pipeline, first->writes, g->starved_us);
 	begin(g);
-	if (!resumes)
-		resp_view_fail(&g->view, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
+	if (gives_up)
+		resp_view_fail(&g->view, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 	return g->a.phase != PHASE_OVER;
 }
 
@@ -740,6 +758,10 @@ static bool take_step(struct group *g)
 		begin(g);
 		return g->a.phase != PHASE_OVER;
 	case PHASE_EXECUTE:
+		if (lacks_memory(g)) {
+			starve(g);
+			return true;
+		}
 		if (awaits_flush(g) || !resp_view_load(&g->view))
 			return false;
 		if (g->view.retry_us > 0 && g->view.retry_us > resp_engine_now_us(g->engine)) {
@@ -748,8 +770,6 @@ static bool take_step(struct group *g)
 		}
 		if (g->view.failure.status != KV_OK || g->view.outdated)
 			end_attempt(g);
-		else if (g->view.lacks_memory)
-			starve(g);
 		else if (g->a.is_void)
 			g->a.phase = PHASE_BEGIN;
 		else if (g->a.current)
@@ -764,6 +784,7 @@ static bool take_step(struct group *g)
 	case PHASE_STARVED:
 		return end_starving(g);
 	case PHASE_DELAYED:
+		resp_room_yield(&g->memory);
 		if (resp_claimant_obstacle(&g->claimant, &g->view, /* any_key= */ g->a.count == 0)) {
 			resp_timer_set(g->engine, &g->timer, resp_engine_now_us(g->engine) + RESP_POLL_US);
 			return false;
@@ -771,6 +792,7 @@ static bool take_step(struct group *g)
 		end_attempt(g);
 		return true;
 	case PHASE_COMMIT:
+		resp_room_yield(&g->memory); /* an outage may keep it waiting for long */
 		if (g->request || (g->a.local.view && !commit_locally(g)))
 			return false;
 		if (g->deleting && g->a.verdict == VIEW_COMMITTED && g->view.failure.status == KV_OK) {
@@ -856,7 +878,9 @@ static struct group *group_new(struct resp_engine *e)
 	resp_claimant_init(&g->claimant, e);
 	ilist_init(&g->waiting);
 	ilist_init(&g->members);
-	resp_view_init(&g->view, e, &g->timer);
+	resp_room_init(&g->memory, e);
+	g->memory.starved = &g->timer;
+	resp_view_init(&g->view, e, &g->memory);
 	ilist_push_back(&e->groups, &g->link);
 	resp_timer_set(e, &g->timer, 0);
 	return g;

@@ -16,7 +16,7 @@
  *     as is usual is presumed to have ended. That is confirmed before the commit; otherwise the attempt is repeated.
  *   - An operation that is slow leaves the line with its batch, so that it delays no other connection.
  *     Only if its inputs are large does it claim them after a conflict, and renew the claims while it runs.
- *   - One that finds no working memory (server/sys/workspace.h) leaves too. It drops its view, waits, and starts again.
+ *   - One that finds no memory (resp_room.h) leaves too. It drops its view, waits, and starts again.
  *   - If a commit is refused, as for a quota, its members are repeated in halves, so that only the one at fault fails.
  *   - If that one is too large and deletes keys, it leaves the line and runs with a deletion list (resp_deletions.h). Its attempts are
  *     long, so it claims a key after its first conflict, and renews the claim.

@@ -13,6 +13,7 @@ struct locking {
 	bool is_divisible; /* none of its operations needs a transaction by itself */
 	struct buf steps;
 	struct resp_request *request;
+	struct resp_room room;
 };
 
 void resp_locking_cancel(struct resp_op *op)
@@ -21,6 +22,7 @@ void resp_locking_cancel(struct resp_op *op)
 	if (!l)
 		return;
 	resp_request_cancel(l->request);
+	resp_room_release(&l->room);
 	buf_release(&l->steps);
 	free(l);
 }
@@ -115,6 +117,7 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 		fail_several(l, &result);
 	else
 		resp_pipeline_refuse(l->first, &result);
+	resp_room_release(&l->room);
 	buf_release(&l->steps);
 	free(l);
 }
@@ -139,6 +142,9 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 	l->is_divisible = has_other_key && are_single;
 	l->request = resp_pipeline_request(first->pipeline, l->writes ? OP_TXN : OP_GET, &events, l);
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+	resp_room_init(&l->room, first->pipeline->engine);
+	l->request->memory.room = &l->room;
+	l->request->is_divisible = count > 1;
 	l->request->insists = returns;
 	l->request->available = first->policy.available;
 }

@@ -136,7 +136,7 @@ void resp_op_examine(struct resp_op *op)
 void resp_op_rewind(struct resp_op *op)
 {
 	op->events->rewind(op);
-	op->now = op->reply_size = 0;
+	op->now = op->reply_size = op->program_memory = 0;
 	op->taken = op->answers = 0;
 	op->presumed = op->evaluated = false;
 }

@@ -78,7 +78,8 @@ struct resp_op {
 
 	/* The owner keeps these up to date during an evaluation. */
 	size_t reply_size;
-	uint32_t answers; /* commands that a lone script has been answered */
+	size_t program_memory; /* outside the view: in its process, or in a listing */
+	uint32_t answers;      /* commands that a lone script has been answered */
 
 	/* read-only */
 	enum resp_method method; /* METHOD_NONE while it waits */

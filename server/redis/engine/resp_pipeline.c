@@ -9,9 +9,7 @@
 #include "server/redis/engine/resp_locking.h"
 #include "server/redis/engine/resp_request.h"
 
-#define RESP_WINDOW_SIZE_MIN (64u << 10) /* the least that a window shrinks to when memory is short */
-#define RESP_WINDOW_SHARE    16u         /* a window takes this fraction of what is left of half of limits.memory */
-#define RESP_TURN_BATCHES    16u         /* batches that a pipeline starts before others get a turn */
+#define RESP_TURN_BATCHES 16u /* batches that a pipeline starts before others get a turn */
 
 static void queue_init(struct resp_queue *q)
 {
@@ -52,23 +50,6 @@ static void move_to_key(struct resp_pipeline *p, struct resp_op *op)
 	op->queue = q;
 }
 
-static void set_expected(struct resp_pipeline *p, size_t size)
-{
-	p->engine->expected_size += size - p->expected_size;
-	p->expected_size = size;
-}
-
-/** Replies may stay unread, so the windows of all connections together have to fit into the memory. */
-static size_t window_of(const struct resp_engine *e)
-{
-	uint64_t half = budget_limit(e->budget) / 2;
-	if (!budget_passes(e->budget, e->expected_size + (uint64_t)RESP_WINDOW_SIZE * RESP_WINDOW_SHARE, half))
-		return RESP_WINDOW_SIZE;
-	uint64_t taken = budget_used(e->budget) + e->expected_size;
-	size_t share = (half - MIN(half, taken)) / RESP_WINDOW_SHARE;
-	return MIN(MAX(share, (size_t)RESP_WINDOW_SIZE_MIN), (size_t)RESP_WINDOW_SIZE);
-}
-
 static void start_batch(struct resp_pipeline *p, struct resp_queue *q)
 {
 	KV_ASSERT(q->running == 0);
@@ -81,7 +62,6 @@ static void start_batch(struct resp_pipeline *p, struct resp_queue *q)
 		p->engine->writers[op->hash % RESP_WRITER_SLOTS] += op->counted;
 	}
 	p->running += batch.count;
-	set_expected(p, MIN(p->running * p->reply_size, p->window));
 	if (batch.method == METHOD_DIRECT)
 		resp_direct_start(first);
 	else if (batch.method == METHOD_LOCKING)
@@ -102,9 +82,8 @@ static void advance(struct resp_timer *timer)
 	for (struct resp_op *op;
 	     p->main.running == 0 && (op = resp_queue_next(&p->main, NULL)) && is_ordered_by_key(op);)
 		move_to_key(p, op);
-	p->window = window_of(p->engine);
 	for (uint32_t started = 0; has_work(p); started++) {
-		if (p->unadmitted > 0 || p->running * p->reply_size >= p->window || p->is_congested(p))
+		if (p->unadmitted > 0 || p->running * p->reply_size >= RESP_WINDOW_SIZE || p->is_congested(p))
 			return;
 		if (started == RESP_TURN_BATCHES) { /* their requests show whether admission is open */
 			resp_pipeline_wake(p);
@@ -148,6 +127,8 @@ bool resp_pipeline_waits_for_other_keys(const struct resp_op *op, uint32_t count
 
 void resp_pipeline_run(struct resp_pipeline *p)
 {
+	if (!ilist_is_empty(&p->held_back) && !p->is_unread(p))
+		resp_portions_wake(p->engine, &p->held_back);
 	if (has_work(p))
 		resp_timer_run(p->engine, &p->timer);
 }
@@ -190,8 +171,7 @@ static void uncount(struct resp_op *op)
 {
 	KV_ASSERT(op->method != METHOD_NONE && op->queue->running > 0);
 	op->pipeline->engine->writers[op->hash % RESP_WRITER_SLOTS] -= op->counted;
-	if (--op->pipeline->running == 0)
-		set_expected(op->pipeline, 0);
+	op->pipeline->running--;
 	op->queue->running--;
 	op->runner = NULL;
 }
@@ -220,11 +200,6 @@ bool resp_failure_is_outage(const struct msg_result *failure)
 	       (status_class(failure->status) == STATUS_RETRY && failure->status != KV_NO_SPACE);
 }
 
-bool resp_failure_hurries(const struct msg_result *failure)
-{
-	return resp_failure_is_outage(failure) && (failure->status != KV_OVERLOADED || failure->in_doubt);
-}
-
 void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 {
 	struct resp_queue *q = op->queue;
@@ -234,7 +209,7 @@ void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 	op->pipeline->engine->op_count--;
 	if (!failure)
 		q->room = MIN(q->room + 1, RESP_BATCH_STEPS);
-	else if (!op->hurried && resp_failure_hurries(failure))
+	else if (!op->hurried && resp_failure_is_outage(failure))
 		hurry(q);
 	settle_queue(op->pipeline, q);
 	op->events->done(op, failure);
@@ -280,6 +255,7 @@ void resp_pipeline_init(struct resp_pipeline *p, struct resp_engine *e,
 				    .reply_size = RESP_REPLY_GUESS_FIRST};
 	queue_init(&p->main);
 	ilist_init(&p->ready);
+	ilist_init(&p->held_back);
 }
 
 static void drop_ops(struct resp_queue *q)

@@ -49,6 +49,8 @@ struct resp_pipeline {
 	enum resp_order order;
 	/* True while OP has to wait until the owner has made BUCKET fit for NEED. May be NULL. */
 	bool (*awaits_bucket)(struct resp_op *op, uint32_t bucket, enum resp_need need);
+	bool (*is_unread)(const struct resp_pipeline *p); /* its client is behind with reading. May be NULL */
+	bool is_deserted;                                 /* at any time: its client has closed its side */
 
 	/* read-only */
 	struct resp_engine *engine;
@@ -59,13 +61,12 @@ struct resp_pipeline {
 	bool (*is_congested)(const struct resp_pipeline *p);
 	uint32_t count; /* of operations */
 	struct resp_queue main;
-	struct hmap queues; /* of single keys */
-	struct ilist ready; /* those of them that run nothing */
+	struct hmap queues;     /* of single keys */
+	struct ilist ready;     /* those of them that run nothing */
+	struct ilist held_back; /* portions of requests that have lacked memory while is_unread */
 	struct resp_timer timer;
-	size_t reply_size;    /* expected of the next result */
-	size_t window;        /* bytes of results that it may expect at a time */
-	size_t expected_size; /* of the results of those that run, as of its last start */
-	usec_t progress_us;   /* when an operation last left a view by its own doing */
+	size_t reply_size;  /* expected of the next result */
+	usec_t progress_us; /* when an operation last left a view by its own doing */
 };
 
 /** No batch starts while IS_CONGESTED says that replies pile up. The owner then calls resp_pipeline_run when that ends. */
@@ -96,8 +97,12 @@ static inline struct resp_op *resp_queue_next(const struct resp_queue *q, const 
 /** True if FAILURE is due to the state of the cluster, and not to the operation. */
 bool resp_failure_is_outage(const struct msg_result *failure);
 
-/** True if those behind FAILURE have waited out a deadline. A view that lacks memory fails at once. */
-bool resp_failure_hurries(const struct msg_result *failure);
+/** True if a command of P that has waited for memory since SINCE_US is refused. Clients that time out would otherwise fill the queue. */
+static inline bool resp_pipeline_gives_up(const struct resp_pipeline *p, bool writes, usec_t since_us)
+{
+	return p->is_deserted &&
+	       resp_engine_now_us(p->engine) >= since_us + (writes ? RESP_DEADLINE_US : RESP_DESERTED_US);
+}
 
 /** Calls `done`, which may free OP. */
 void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure);

@@ -3,6 +3,7 @@
 
 #include "proto/request_facts.h"
 #include "proto/retry.h"
+#include "replication/core/room.h"
 #include "replication/peers/isolation.h"
 #include "server/redis/engine/resp_local.h"
 #include "server/redis/engine/resp_pipeline.h"
@@ -56,6 +57,15 @@ void resp_request_free_all(struct resp_engine *e)
 {
 	for (struct ilink *link; (link = ilist_first(&e->requests));)
 		request_free(container_of(link, struct resp_request, engine_link));
+}
+
+static void end(struct resp_request *r, const struct msg *reply)
+{
+	if (ilink_is_linked(&r->link))
+		ilist_remove(&r->link);
+	if (r->events)
+		r->events->done(r, reply);
+	request_free(r);
 }
 
 static usec_t deadline_of(const struct resp_request *r)
@@ -156,14 +166,47 @@ static void send_attempt(struct resp_request *r)
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
+	/* A doubt has to be resolved while the replicas remember the write. */
+	if (is_operation)
+		r->room = m.request.local.room = r->in_doubt ? ROOM_ANY : resp_portion_size(&r->memory);
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
+}
+
+/** A reply that would only lie unread takes nobody's turn. */
+static bool awaits_client(struct resp_request *r)
+{
+	struct resp_pipeline *p = r->pipeline;
+	if (r->memory.lacked_size == 0 || !p || !p->is_unread || !p->is_unread(p))
+		return false;
+
+	return resp_portion_set_aside(&r->memory, &p->held_back);
+}
+
+/** The wait uses up none of the request's time. */
+static bool awaits_memory(struct resp_request *r)
+{
+	if (r->parked_us != 0)
+		r->deadline_us += resp_engine_now_us(r->engine) - r->parked_us;
+
+	bool waits = !r->in_doubt && (awaits_client(r) || !resp_portion_take(&r->memory));
+	r->parked_us = waits ? resp_engine_now_us(r->engine) : 0;
+	return waits;
 }
 
 static void on_due(struct resp_timer *timer)
 {
 	struct resp_request *r = container_of(timer, struct resp_request, timer);
 	KV_ASSERT(r->state == REQUEST_PAUSED);
+	bool has_waited = r->parked_us != 0 && r->memory.lacked_size > 0 && r->pipeline;
+	if (has_waited && resp_pipeline_gives_up(r->pipeline, /* writes= */ r->rid.client != 0, r->parked_us)) {
+		end(r, &(struct msg){.result = {.status = KV_OVERLOADED, .message = slice_str(ROOM_LACKING_TEXT)}});
+		return;
+	}
+
+	if (awaits_memory(r))
+		return;
+
 	if (r->retries == RETRIES_NONE || !opcode_has(r->opcode, IS_OPERATION) || r->engine->host->admit(r)) {
 		send_attempt(r);
 		return;
@@ -196,6 +239,8 @@ struct resp_request *resp_request_start(struct resp_engine *e, uint16_t opcode,
 	r->opcode = opcode;
 	r->events = events;
 	r->timer.run = on_due;
+	r->memory.timer = &r->timer;
+	r->room = ROOM_ANY;
 	ilist_push_back(&e->requests, &r->engine_link);
 	resp_timer_set(e, &r->timer, 0);
 	return r;
@@ -213,6 +258,7 @@ void resp_request_cancel(struct resp_request *r)
 		return;
 	KV_ASSERT(r->events);
 	r->events = NULL;
+	resp_portion_return(&r->memory);
 	if (ilink_is_linked(&r->link))
 		ilist_remove(&r->link);
 	if (r->state == REQUEST_QUEUED) {
@@ -330,6 +376,16 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (retry_is_decided(result))
 		return false;
 
+	/* That was no attempt. But if it had the memory here, another node has lacked it. */
+	if (result_lacked_size(result) > r->room && !r->is_divisible) {
+		r->attempts--;
+		r->memory.lacked_size = result_lacked_size(result);
+		if (r->pipeline)
+			resp_pipeline_expect(r->pipeline, r->memory.lacked_size);
+		resp_timer_set(e, &r->timer, 0);
+		return true;
+	}
+
 	if (owner_takes_over(r, result->status))
 		return false;
 
@@ -356,12 +412,9 @@ void resp_request_answered(struct resp_request *r, const struct msg *reply)
 	for (uint32_t i = 0; i < r->latch_count && reply->result.status == KV_OK; i++)
 		resp_claims_note_commit(r->engine->claims, r->latches[i], resp_engine_now_us(r->engine));
 	unshare_latches(r);
+	resp_portion_return(&r->memory);
 
 	if (r->retries != RETRIES_NONE && retry(r, &reply->result))
 		return;
-	if (ilink_is_linked(&r->link))
-		ilist_remove(&r->link);
-	if (r->events)
-		r->events->done(r, reply);
-	request_free(r);
+	end(r, reply);
 }

@@ -3,7 +3,8 @@
  * One request to a core, from admission to its last response.
  *
  * It is repeated by the rules of proto/retry.h until RESP_DEADLINE_US. A write keeps its request ID, so it takes effect
- * at most once. Overload delays a request, and does not refuse it. It passes no access check: its command has.
+ * at most once. Overload and a lack of memory (resp_room.h) delay a request, and do not refuse it.
+ * It passes no access check: its command has.
  *
  * The engine owns a request, which therefore can outlive the connection that it was sent for.
  */
@@ -12,7 +13,7 @@
 
 #include "collection/page_key.h"
 #include "proto/session_token.h"
-#include "server/redis/engine/resp_engine.h"
+#include "server/redis/engine/resp_room.h"
 
 struct resp_pipeline;
 
@@ -35,11 +36,13 @@ struct resp_request {
 	void *owner, *data;
 	struct ilink link;              /* for a list of the owner's, which it leaves when it ends */
 	struct resp_pipeline *pipeline; /* which starts little else while this waits for admission; may be NULL */
+	struct resp_portion memory;     /* they set its `room` */
 	uint64_t user;                  /* request_owner, for a write */
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
 	size_t locked_size; /* of large values that a transaction may lock. They extend its deadline as if they were sent */
 	enum resp_retries retries;
 	bool available;         /* its operation can do without a quorum, so it does not wait for one */
+	bool is_divisible;      /* its owner asks for less instead of waiting for memory */
 	bool insists;           /* a doubt is pursued for RESP_DOUBT_US */
 	uint64_t session_since; /* resp_level_apply of the last attempt */
 	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
@@ -59,6 +62,8 @@ struct resp_request {
 	struct lane lane;
 	hlc_t t0;
 	usec_t deadline_us;
+	usec_t parked_us;     /* since when it waits for memory; 0: it does not */
+	uint32_t room;        /* msg_local.room of the last attempt */
 	enum msg_level level; /* of the last attempt */
 	uint32_t bucket;      /* of its first key */
 	bool is_weak;         /* that attempt was below level strong */

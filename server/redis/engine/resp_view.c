@@ -5,6 +5,7 @@
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
 #include "replication/core/page_loss.h"
+#include "replication/core/room.h"
 #include "replication/model/page_set.h"
 #include "server/redis/engine/resp_collection.h"
 #include "server/redis/engine/resp_deletions.h"
@@ -24,15 +25,21 @@ void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice mes
 			  message.size > 0 ? (const char *)message.data : "");
 }
 
+bool resp_view_charge(struct resp_view *v)
+{
+	size_t deletions_memory = v->deletions ? resp_deletions_memory(v->deletions) : 0;
+	v->room->held = v->size + v->draft_memory + v->command_memory + v->owner_memory + deletions_memory;
+	return resp_room_charge(v->room);
+}
+
 void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 {
 	KV_ASSERT(v->size >= from);
 	v->size = v->size - from + to;
-	if (to <= from) {
-		budget_give(v->engine->budget, from - to);
+	if (to <= from)
 		return;
-	}
-	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
+
+	resp_view_charge(v);
 	if (v->by_hash.count > v->engine->keys_max)
 		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", v->engine->keys_max);
 	else if (v->size > RESP_VIEW_SIZE_MAX && v->by_hash.count > RESP_VIEW_FEW_KEYS)
@@ -40,13 +47,11 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 			&v->failure, KV_TOO_LARGE,
 			"the values that a transaction of more than %u keys reads and writes may have at most %u MiB together",
 			RESP_VIEW_FEW_KEYS, RESP_VIEW_SIZE_MAX >> 20);
-	else if (!fits)
-		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
 }
 
-void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_timer *loaded)
+void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_room *room)
 {
-	*v = (struct resp_view){.engine = e, .loaded = loaded};
+	*v = (struct resp_view){.engine = e, .room = room, .loaded = room->starved};
 	v->misses_before = page_loss_misses(e->core);
 	ilist_init(&v->keys);
 	ilist_init(&v->wanted);
@@ -250,7 +255,8 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 bool resp_view_waits(const struct resp_view *v)
 {
 	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || resp_collection_lacks_pages(v) || v->outdated ||
-	       v->lacks_memory || v->failure.status != KV_OK || (v->deletions && resp_deletions_wait(v->deletions));
+	       v->room->lacked_size > 0 || v->failure.status != KV_OK ||
+	       (v->deletions && resp_deletions_wait(v->deletions));
 }
 
 /** Takes over the reference that VALUE holds. */
@@ -267,6 +273,7 @@ void resp_view_start_read(struct resp_view *v, const struct resp_request_events 
 {
 	struct resp_request *r = resp_request_start(v->engine, OP_GET, events, v);
 	r->data = data;
+	r->memory.room = v->room;
 	r->available = v->available;
 	r->retries = v->local ? RETRIES_LOCAL : v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&v->reads, &r->link);
@@ -324,7 +331,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 		!v->local && core_awaits_flush(v->engine->core, key->bucket, result->type, result->value);
 
 	/* Hundreds of reads may be in flight when a view passes its limit. */
-	if (v->failure.status != KV_OK)
+	if (v->failure.status != KV_OK || v->room->lacked_size > 0)
 		return;
 
 	struct blob *value = key->existed ? blob_new(result->value) : NULL;
@@ -335,7 +342,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 					     .type = result->type,
 					     .value = value});
 	else if (key->existed)
-		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
+		resp_view_fail(v, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 }
 
 static void read_key(struct resp_view *v, struct view_key *k)
@@ -349,7 +356,7 @@ static void read_key(struct resp_view *v, struct view_key *k)
 bool resp_view_load(struct resp_view *v)
 {
 	size_t size = v->largest_size > 0 ? v->largest_size : RESP_REPLY_GUESS_FIRST;
-	while (v->failure.status == KV_OK && !v->outdated && !v->lacks_memory &&
+	while (v->failure.status == KV_OK && !v->outdated && v->room->lacked_size == 0 &&
 	       v->read_count < RESP_DIRECT_WINDOW && v->read_count * size < RESP_WINDOW_SIZE) {
 		if (resp_collection_lacks_pages(v))
 			resp_collection_read_page(v);
@@ -411,7 +418,7 @@ static void encode_draft(struct resp_view *v, struct view_key *k)
 	if (value.value)
 		set_value(v, k, value);
 	else
-		resp_view_fail(v, KV_OVERLOADED, slice_str(WORKSPACE_FULL_TEXT));
+		resp_view_fail(v, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 }
 
 void resp_view_settle(struct resp_view *v)

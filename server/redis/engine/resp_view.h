@@ -7,7 +7,8 @@
  * versions that mattered and stores the final values. Until that request has succeeded, nothing that was computed from
  * the view is known to be true, so the reads may be of any level.
  *
- * Its memory counts in limits.memory. A view that passes a limit, or whose read fails, has a `failure` and cannot commit.
+ * It charges its memory to its owner's room, and waits once that has lacked any.
+ * A view that passes a limit, or whose read fails, has a `failure` and cannot commit.
  */
 #ifndef KV_SERVER_REDIS_VIEW_H
 #define KV_SERVER_REDIS_VIEW_H
@@ -16,7 +17,7 @@
 #include "replication/model/held_change.h"
 #include "replication/txn/steps.h"
 #include "server/redis/engine/resp_op.h"
-#include "server/sys/workspace.h"
+#include "server/redis/engine/resp_room.h"
 
 #define RESP_FLUSH_PAUSE_US (80 * USEC_PER_MSEC) /* a commit waits this long for a full root to be flushed */
 #define RESP_PREFETCH_KEYS  1024u                /* declared keys that are read before a script starts */
@@ -41,7 +42,7 @@ struct view_key {
 	struct view_change change, change_before;
 	struct coll_draft draft;
 	size_t draft_size;   /* that is charged for it */
-	size_t draft_memory; /* and what it counts in the workspace */
+	size_t draft_memory; /* and what it counts in the room */
 	bool is_drafted;     /* the draft is newer than now.value */
 	bool was_drafted;    /* and so `before` is not */
 	bool asked, loaded;
@@ -65,10 +66,11 @@ struct resp_view {
 	bool merges;                      /* the same. It is local, and its held writes will merge */
 	bool presumes;                    /* the same. See resp_view_presume */
 	struct resp_deletions *deletions; /* the same. NULL, or where its deletions go; then it cannot undo */
-	struct workspace *workspace;      /* of its commands on collections; the owner provides and releases it */
+	size_t owner_memory;              /* what the owner holds for it, at any time */
 
 	/* read-only */
 	struct resp_engine *engine;
+	struct resp_room *room;
 	uint64_t expires_ms;    /* no value here expires earlier; 0: none expires */
 	size_t size;            /* of its keys and values */
 	uint32_t deleted_count; /* of its keys */
@@ -79,7 +81,6 @@ struct resp_view {
 		*outdated; /* it cannot commit, since this key was presumed wrongly or its pages are gone, */
 	usec_t retry_us;   /* or since the root is full: then the next view should wait until this time */
 	bool met_flush;    /* the commit of one key was refused only because its root has been flushed */
-	bool lacks_memory; /* it cannot go on, since its workspace was refused */
 
 	/* private to this folder */
 	struct resp_timer *loaded;
@@ -94,11 +95,15 @@ struct resp_view {
 	uint64_t misses_before;       /* see page_loss_note */
 	struct view_command *command; /* resp_collection.h */
 	size_t draft_memory;          /* of all keys */
+	size_t command_memory;
 };
 
-/** LOADED runs after each read. */
-void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_timer *loaded);
+/** The timer `starved` of ROOM also runs after each read. */
+void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_room *room);
 void resp_view_release(struct resp_view *v);
+
+/** Charges all that V holds. False if it has lacked memory. */
+bool resp_view_charge(struct resp_view *v);
 
 /** Iterates in the order of first use. AFTER is NULL for the first key; the result is NULL after the last. */
 struct view_key *resp_view_next(const struct resp_view *v, const struct view_key *after);

@@ -175,7 +175,7 @@ static void line_free(struct wait_line *line)
 	hmap_remove(&e->wait_lines, &line->node);
 	ilist_remove(&line->link);
 	line->key->line_count--;
-	budget_give(e->budget, sizeof *line);
+	budget_refund(resp_engine_budget(e), BUDGET_KEPT, sizeof *line);
 	free(line);
 }
 
@@ -187,7 +187,8 @@ static void key_free(struct wait_key *key)
 		line_free(line);
 	resp_request_cancel(key->poll);
 	hmap_remove(&key->engine->waits, &key->node);
-	budget_give(key->engine->budget, sizeof *key + sizeof(struct resp_request) + key->key.size);
+	budget_refund(resp_engine_budget(key->engine), BUDGET_KEPT,
+		      sizeof *key + sizeof(struct resp_request) + key->key.size);
 	free(key);
 }
 
@@ -317,7 +318,8 @@ static struct wait_key *key_new(struct resp_engine *e, const struct txn_step *st
 				 .bucket = step->bucket,
 				 .key = slice_of(memcpy(key + 1, step->key.data, step->key.size), step->key.size),
 				 .polled.id = 1}; /* with none, a WAIT ignores deletions */
-	budget_take_always(e->budget, sizeof *key + sizeof(struct resp_request) + key->key.size);
+	budget_charge(resp_engine_budget(e), BUDGET_KEPT,
+		      sizeof *key + sizeof(struct resp_request) + key->key.size);
 	ilist_init(&key->lines);
 	hmap_add(&e->waits, &key->node, resp_key_hash(step->bucket, step->key));
 	start_poll(key);
@@ -339,7 +341,7 @@ static struct wait_line *line_of(struct resp_waiter *w, uint32_t index)
 				   .timer.run = wake_takers,
 				   .credit = 1,
 				   .owner = rng_next(&e->rng) | 1};
-	budget_take_always(e->budget, sizeof *line);
+	budget_charge(resp_engine_budget(e), BUDGET_KEPT, sizeof *line);
 	ilist_init(&line->takers);
 	ilist_init(&line->readers);
 	ilist_push_back(&line->key->lines, &line->link);

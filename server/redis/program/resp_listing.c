@@ -126,6 +126,7 @@ bool resp_listing_run(struct resp_listing *l, struct resp_call *command, struct 
 			break;
 		struct resp_request *r = resp_request_start(view->engine, OP_SCAN, &events, l);
 		r->data = pager;
+		r->memory.room = view->room;
 		ilist_push_back(&l->requests, &r->link);
 		l->page_count++;
 	}

@@ -77,7 +77,8 @@ static struct resp_scripts *scripts_of(const struct resp_call *call)
 struct script_pool *resp_program_pool(struct resp_session *s)
 {
 	if (!s->shared->interpreters)
-		s->shared->interpreters = script_pool_new(&s->shard->loop, &s->shard->server->stats, NULL);
+		s->shared->interpreters =
+			script_pool_new(&s->shard->loop, &s->shard->server->stats, &s->shard->server->budget, NULL);
 	return s->shared->interpreters;
 }
 
@@ -91,6 +92,13 @@ static void on_command(void *data, struct script_run *script, const struct scrip
 	resp_group_resume(&p->call->op);
 }
 
+static void on_grown(void *data, size_t size)
+{
+	struct resp_op *op = &((struct resp_program *)data)->call->op;
+	op->program_memory = MAX(op->program_memory, size);
+	resp_group_resume(op);
+}
+
 static bool is_compile_error(struct slice reply)
 {
 	const struct slice start = slice_str("-ERR Error compiling script");
@@ -102,8 +110,7 @@ static void end_item(struct resp_program *p)
 	struct resp_call *call = item_at(p, p->a.at++)->call;
 	p->a.has_begun = false;
 	resp_steps_count_reply(p->call, call->reply.size);
-	if (!resp_call_charge_reply(call))
-		resp_call_fail(p->call, RESP_MEMORY_ERROR);
+	resp_call_charge_reply(call);
 }
 
 static void on_done(void *data, enum script_outcome outcome, struct slice reply)
@@ -126,7 +133,7 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 
 static void start_script(struct resp_program *p, bool speculative)
 {
-	static const struct script_events events = {.command = on_command, .done = on_done};
+	static const struct script_events events = {.command = on_command, .done = on_done, .grown = on_grown};
 	const struct resp_program_item *item = item_at(p, p->a.at);
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
@@ -228,13 +235,13 @@ static enum resp_progress list_keys(struct resp_program *p, struct resp_view *vi
 	struct resp_call *command = p->a.command;
 	bool has_ended = resp_listing_run(&p->a.listing, command, view);
 	p->a.listed = MAX(p->a.listed, p->a.listing.key_count);
+	p->call->op.program_memory = MAX(p->call->op.program_memory, command->size);
 	p->call->op.answers = 0; /* so that its group does not presume that it has ended */
 	if (!has_ended)
 		return PROGRESS_WAITS;
 	if (p->a.listing.page_count > 0)
 		resp_gate_charge(p->call, &p->tab, command->bucket, p->a.listing.page_count);
-	if (!resp_call_charge_reply(command))
-		resp_call_fail(command, RESP_MEMORY_ERROR);
+	resp_call_charge_reply(command);
 	return command->failed && !resp_call_is_denied(command) ? PROGRESS_ABORTED : PROGRESS_ENDED;
 }
 
@@ -518,8 +525,9 @@ static void submit(struct resp_program *p)
 	struct resp_call *call = p->call;
 	for (uint32_t i = 0; i < item_count(p); i++)
 		foresee_item(call, item_at(p, i));
-	if (call->failed || !resp_call_charge(call, call->steps.size))
+	if (call->failed)
 		return;
+	resp_call_charge(call, call->steps.size);
 	call->op.events = &events;
 	call->op.declares_one_key = item_at(p, 0)->call == call && item_at(p, 0)->key_count == 1;
 	call->op.watches.steps = resp_steps_of(&call->steps).steps;

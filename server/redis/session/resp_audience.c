@@ -61,7 +61,7 @@ static void on_answered(struct channel_request *r)
 }
 
 /** False for lack of memory. */
-static bool ask(struct resp_audience *a, struct resp_call *publish)
+static void ask(struct resp_audience *a, struct resp_call *publish)
 {
 	struct resp_session *s = publish->session;
 	const struct msg_channel m = resp_channel_message(publish);
@@ -72,13 +72,11 @@ static bool ask(struct resp_audience *a, struct resp_call *publish)
 	a->id = (uintptr_t)rng_next(&s->shared->engine.rng);
 	a->asked_us = clock_mono_us();
 	const struct channel_asker asker = {s->shard, s->conn->handle, on_answered, (void *)(uintptr_t)a->id};
-	if (!channel_hub_ask(s->shard->server->resp->channels, &asker, OP_TOPICS, &query))
-		return false;
+	channel_hub_ask(s->shard->server->resp->channels, &asker, OP_TOPICS, &query);
 	a->publish = publish;
 	ilist_push_back(&s->shared->audiences, &a->link);
 	loop_timer_init(&a->timer, &s->shard->loop, end_wait, a);
 	loop_timer_set(&a->timer, a->asked_us + RESP_AUDIENCE_US - a->waited_us);
-	return true;
 }
 
 bool resp_audience_count(struct resp_audience *a, struct resp_call *publish)
@@ -92,5 +90,8 @@ bool resp_audience_count(struct resp_audience *a, struct resp_call *publish)
 		publish->numbers[0] = (int64_t)known->count;
 		return true;
 	}
-	return a->waited_us >= RESP_AUDIENCE_US || !ask(a, publish);
+	if (a->waited_us >= RESP_AUDIENCE_US)
+		return true;
+	ask(a, publish);
+	return false;
 }

@@ -69,25 +69,16 @@ struct resp_call *resp_call_of(struct resp_session *s, const struct slice *argv,
 	return copy;
 }
 
-bool resp_call_charge(struct resp_call *call, size_t size)
+void resp_call_charge(struct resp_call *call, size_t size)
 {
 	charge(call, size);
-	if (budget_take_always(&call->session->shard->server->budget, size) || call->size <= RESP_SMALL_SIZE)
-		return true;
-	resp_call_fail(call, RESP_MEMORY_ERROR);
-	return false;
+	budget_charge(conn_budget(call->session->conn), BUDGET_INPUT, size);
 }
 
-bool resp_call_charge_reply(struct resp_call *call)
+void resp_call_charge_reply(struct resp_call *call)
 {
-	struct budget *budget = &call->session->shard->server->budget;
-	size_t before = call->reply_charge;
-	call->reply_charge = call->reply.size;
-	charge(call, call->reply.size - before);
-	if (call->reply.size < before)
-		budget_give(budget, before - call->reply.size);
-	return call->reply.size <= before || budget_take_always(budget, call->reply.size - before) ||
-	       call->size <= RESP_SMALL_SIZE;
+	charge(call, call->reply.size - call->reply_charge);
+	budget_settle(conn_budget(call->session->conn), BUDGET_KEPT, &call->reply_charge, call->reply.size);
 }
 
 void resp_call_free_all(struct ilist *calls)
@@ -105,7 +96,8 @@ void resp_call_free(struct resp_call *call)
 	resp_stats_add(&s->shared->stats.misses, call->misses);
 	KV_ASSERT(s->size >= call->size);
 	s->size -= call->size;
-	budget_give(&s->shard->server->budget, call->size);
+	budget_refund(conn_budget(s->conn), BUDGET_INPUT, call->size - call->reply_charge);
+	budget_settle(conn_budget(s->conn), BUDGET_KEPT, &call->reply_charge, 0);
 	ilist_remove(&call->link);
 	if (call->audit)
 		audit_end(call->audit, KV_IN_DOUBT, slice_str("the connection closed before the command ended"));

@@ -22,7 +22,6 @@
 #define RESP_INTEGER_ERROR "ERR " REASON_INTEGER
 #define RESP_TYPE_ERROR    "WRONGTYPE " REASON_TYPE
 #define RESP_SIZE_ERROR    RESP_TOO_LARGE " string exceeds maximum allowed size (proto-max-bulk-len)"
-#define RESP_MEMORY_ERROR  "TRYAGAIN the node has reached limits.memory; retry later"
 #define RESP_DISCARDED     "EXECABORT Transaction discarded because of:"
 #define RESP_SPOILED       "EXECABORT Transaction discarded because of previous errors."
 
@@ -168,11 +167,11 @@ MUST_USE bool resp_call_integer(struct resp_call *call, uint32_t index, int64_t 
 /** Fails the call for its number of arguments. */
 void resp_call_fail_arity(struct resp_call *call);
 
-/** Accounts for SIZE more bytes that the call holds. Fails the call and returns false beyond limits.memory. */
-bool resp_call_charge(struct resp_call *call, size_t size);
+/** Accounts for SIZE more bytes that the call holds. */
+void resp_call_charge(struct resp_call *call, size_t size);
 
-/** Accounts for the present size of `reply`. False if it has grown beyond limits.memory. */
-bool resp_call_charge_reply(struct resp_call *call);
+/** Accounts for the present size of `reply`. */
+void resp_call_charge_reply(struct resp_call *call);
 
 /** The call does not end until it has been resumed as often as it was suspended. */
 static inline void resp_call_suspend(struct resp_call *call) { call->pending++; }

@@ -52,10 +52,8 @@ void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_
 	struct resp_session *s = call->session;
 	const struct channel_asker asker = {
 		.shard = s->shard, .conn = s->conn->handle, .done = done, .owner = call};
-	if (channel_hub_ask(s->shard->server->resp->channels, &asker, opcode, body))
-		resp_call_suspend(call);
-	else
-		resp_call_fail(call, RESP_MEMORY_ERROR);
+	channel_hub_ask(s->shard->server->resp->channels, &asker, opcode, body);
+	resp_call_suspend(call);
 }
 
 void resp_channel_end(struct channel_request *r)

@@ -35,7 +35,7 @@ void resp_multi_free(struct resp_multi *m)
 	}
 	KV_ASSERT(m->session->size >= m->watched_size);
 	m->session->size -= m->watched_size;
-	budget_give(&m->session->shard->server->budget, m->watched_size);
+	budget_refund(conn_budget(m->session->conn), BUDGET_INPUT, m->watched_size);
 	hmap_release(&m->watched);
 	free(m);
 }
@@ -106,8 +106,7 @@ void resp_multi_watch(struct resp_call *call, struct slice key)
 		return;
 	}
 	size_t size = sizeof(struct watched_key) + key.size;
-	if (!resp_call_charge(call, size))
-		return;
+	resp_call_charge(call, size);
 	call->size -= size; /* the key outlives the call */
 	m->watched_size += size;
 	struct watched_key *w = xmalloc(size);
@@ -135,8 +134,8 @@ static bool is_valid_delete(const struct resp_call *call)
 	return is_valid;
 }
 
-/** Replaces the run of deletes by one call. False for lack of memory. */
-static bool merge_run(struct resp_multi *m)
+/** Replaces the run of deletes by one call. */
+static void merge_run(struct resp_multi *m)
 {
 	CLEANUP(buf_release) struct buf argv = BUF_INIT;
 	struct buf parts = BUF_INIT;
@@ -162,11 +161,10 @@ static bool merge_run(struct resp_multi *m)
 	resp_call_free_all(&run);
 	m->queue_size -= size - merged->size;
 	m->delete_size -= size - merged->size;
-	return !merged->failed;
 }
 
-/** Accounts for the last call of the queue. False for lack of memory. */
-static bool count_last(struct resp_multi *m, bool deletes)
+/** Accounts for the last call of the queue. */
+static void count_last(struct resp_multi *m, bool deletes)
 {
 	const struct resp_call *last = resp_call_at(ilist_last(&m->queue));
 	m->queue_count++;
@@ -177,7 +175,8 @@ static bool count_last(struct resp_multi *m, bool deletes)
 		m->deleted_keys += last->argc - 1;
 		m->delete_size += last->size;
 	}
-	return m->run < RESP_DELETION_RUN || merge_run(m);
+	if (m->run >= RESP_DELETION_RUN)
+		merge_run(m);
 }
 
 static void reply_queued(struct resp_call *call) { resp_reply_status(resp_out(call), "QUEUED"); }
@@ -201,6 +200,20 @@ static bool count_audience(struct resp_multi *m, struct resp_call *call)
 	return false;
 }
 
+static void append_copy(struct resp_multi *m, struct resp_call *call, bool deletes)
+{
+	struct resp_call *copy = resp_call_of(call->session, call->argv, call->argc, &m->queue);
+	uint32_t flags = call->command->flags;
+
+	if (flags & RESP_PUBLISHES)
+		resp_multi_rehearse(copy, call);
+	else if ((flags & RESP_SETS) && (flags & RESP_REHEARSES))
+		resp_multi_rehearse(copy, NULL);
+
+	if (!call->failed)
+		count_last(m, deletes);
+}
+
 void resp_multi_queue(struct resp_call *call)
 {
 	struct resp_multi *m = resp_multi_of(call->session);
@@ -218,14 +231,8 @@ void resp_multi_queue(struct resp_call *call)
 		resp_call_fail(call,
 			       RESP_TOO_LARGE " the commands of a transaction may take at most %u MiB of memory",
 			       RESP_MULTI_SIZE_MAX >> 20);
-	else if (!m->spoiled && resp_call_of(call->session, call->argv, call->argc, &m->queue)->failed)
-		resp_call_fail(call, RESP_MEMORY_ERROR);
-	else if (!m->spoiled && (call->command->flags & RESP_PUBLISHES))
-		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), call);
-	else if (!m->spoiled && (call->command->flags & RESP_SETS) && (call->command->flags & RESP_REHEARSES))
-		resp_multi_rehearse(resp_call_at(ilist_last(&m->queue)), NULL);
-	if (!call->failed && !m->spoiled && !count_last(m, deletes))
-		resp_call_fail(call, RESP_MEMORY_ERROR);
+	else if (!m->spoiled)
+		append_copy(m, call, deletes);
 	if (!call->failed && (m->spoiled || !(call->command->flags & RESP_PUBLISHES) || count_audience(m, call)))
 		reply_queued(call);
 }

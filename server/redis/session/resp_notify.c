@@ -6,6 +6,10 @@
 #include "server/redis/session/resp_channel.h"
 #include "server/shard/gate.h"
 
+enum {
+	SUBSCRIPTIONS_SHARE = 6
+}; /* in eighths of limits.memory. They never go away by themselves, so they cannot wait */
+
 static struct resp_subscription *first_of(const struct ilist *list)
 {
 	struct ilink *link = ilist_first(list);
@@ -30,7 +34,7 @@ static void free_subscription(struct resp_subscription *sub)
 	resp_watch_leave(&sub->watcher);
 	ilist_remove(&sub->link);
 	s->notify.held -= sub->scope.watched;
-	budget_give(&s->shard->server->budget, sub->size);
+	budget_refund(&s->shard->server->budget, BUDGET_KEPT, sub->size);
 	free(sub->glob);
 	buf_release(&sub->cursor);
 	free(sub);
@@ -44,8 +48,7 @@ void resp_notify_begin(struct buf *out, bool resp3, size_t count, const char *ki
 	resp_reply_text(out, kind);
 }
 
-static void put_message(const struct resp_subscription *sub, struct slice channel, struct slice payload,
-			struct buf *out)
+static void put_head(const struct resp_subscription *sub, struct slice channel, struct buf *out)
 {
 	static const char *const kinds[] = {
 		[TOPIC_CHANNEL] = "message", [TOPIC_PATTERN] = "pmessage", [TOPIC_SHARD_CHANNEL] = "smessage"};
@@ -53,6 +56,12 @@ static void put_message(const struct resp_subscription *sub, struct slice channe
 	if (sub->glob)
 		resp_reply_bulk(out, sub->name);
 	resp_reply_bulk(out, channel);
+}
+
+static void put_message(const struct resp_subscription *sub, struct slice channel, struct slice payload,
+			struct buf *out)
+{
+	put_head(sub, channel, out);
 	resp_reply_bulk(out, payload);
 }
 
@@ -232,8 +241,38 @@ static void on_lost(struct topic_member *m, const char *why)
 		end_connection(sub->session, "TRYAGAIN", slice_str(why));
 }
 
+/** A large MESSAGE that has an OWNER is not copied. */
+static void send_message(const struct resp_subscription *sub, struct slice channel, struct slice message,
+			 struct outq_share *owner)
+{
+	struct resp_session *s = sub->session;
+	if (!resp_session_is_open(s))
+		return;
+
+	/* That output ends with a whole reply. */
+	if (s->output) {
+		put_message(sub, channel, message, s->output);
+		return;
+	}
+
+	if (!conn_admit_push(s->conn, sub->name.size + channel.size + message.size))
+		return;
+
+	struct buf *out = conn_output_open(s->conn);
+	if (owner && message.size > MEMORY_TRIFLE_SIZE) {
+		put_head(sub, channel, out);
+		buf_printf(out, "$%zu\r\n", message.size);
+		conn_output_close(s->conn);
+		conn_send_shared(s->conn, owner, message);
+		buf_append_slice(conn_output_open(s->conn), slice_str("\r\n"));
+	} else {
+		put_message(sub, channel, message, out);
+	}
+	conn_output_close(s->conn);
+}
+
 /* The grant is checked for each message, so that a revocation takes effect at once. */
-static void on_message(struct topic_member *m, struct slice channel, struct slice message)
+static void on_message(struct topic_member *m, struct slice channel, struct slice message, struct outq_share *owner)
 {
 	const struct resp_subscription *sub = container_of(m, struct resp_subscription, member);
 	struct resp_session *s = sub->session;
@@ -243,23 +282,12 @@ static void on_message(struct topic_member *m, struct slice channel, struct slic
 	if (resp_channel_check(s, channel, &err) != KV_OK)
 		end_connection(s, "NOPERM", slice_str(err.message));
 	else
-		resp_notify_send(sub, channel, message);
+		send_message(sub, channel, message, owner);
 }
 
 void resp_notify_send(const struct resp_subscription *sub, struct slice channel, struct slice message)
 {
-	struct resp_session *s = sub->session;
-	if (!resp_session_is_open(s))
-		return;
-	if (s->output) { /* it ends with a whole reply */
-		put_message(sub, channel, message, s->output);
-	} else if (conn_can_afford(s->conn, sub->name.size + channel.size + message.size)) {
-		put_message(sub, channel, message, conn_output_open(s->conn));
-		conn_output_close(s->conn);
-	} else {
-		conn_note_overrun(s->conn, conn_memory_is_short(s->conn) ? "limits.memory" : "size");
-		conn_close(s->conn);
-	}
+	send_message(sub, channel, message, /* owner= */ NULL);
 }
 
 bool resp_notify_join(struct resp_subscription *sub)
@@ -315,10 +343,11 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kin
 	size_t size =
 		memory_for(s, name, glob) + (scope->watched || scope->is_wildcard ? resp_watch_size(scope) : 0);
 	if ((scope->watched && s->notify.held >= CONN_POLLS_MAX) ||
-	    !budget_take_client(&s->shard->server->budget, size)) {
+	    !budget_use_is_within(conn_budget(s->conn), BUDGET_KEPT, size, SUBSCRIPTIONS_SHARE)) {
 		free(glob);
 		return NULL;
 	}
+	budget_charge(conn_budget(s->conn), BUDGET_KEPT, size);
 	struct resp_subscription *sub = xcalloc(1, sizeof *sub + name.size);
 	sub->name = slice_of(memcpy(sub->bytes, name.data, name.size), name.size);
 	sub->kind = kind;

@@ -76,6 +76,8 @@ void resp_query_start(struct resp_call *call, uint16_t opcode, struct scan_pager
 	s->pipeline.user = resp_call_user(call);
 	struct resp_request *r = resp_pipeline_request(&s->pipeline, opcode, &events, call);
 	r->data = pager;
+	r->memory.room = &s->room;
+	s->room.held = call->size;
 	ilist_push_back(&s->requests, &r->link);
 	resp_call_suspend(call);
 }

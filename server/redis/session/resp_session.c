@@ -36,6 +36,11 @@ static bool is_congested(const struct resp_pipeline *p)
 	       (s->size >= 2 * RESP_QUEUE_SIZE_MAX && p->running > 0);
 }
 
+static bool is_unread(const struct resp_pipeline *p)
+{
+	return conn_is_backlogged(container_of(p, const struct resp_session, pipeline)->conn);
+}
+
 static bool awaits_bucket(struct resp_op *op, uint32_t bucket, enum resp_need need)
 {
 	return resp_naming_delays(container_of(op, struct resp_call, op), bucket, need);
@@ -54,7 +59,9 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	ilist_init(&s->requests);
 	ilist_push_back(&s->shared->sessions, &s->link);
 	resp_pipeline_init(&s->pipeline, &s->shared->engine, is_congested);
+	resp_room_init(&s->room, &s->shared->engine);
 	s->pipeline.client = s->id;
+	s->pipeline.is_unread = is_unread;
 	s->pipeline.awaits_bucket = awaits_bucket;
 	loop_timer_init(&s->pause, &shard->loop, on_pause, s);
 	resp_notify_init(s);
@@ -68,6 +75,7 @@ void resp_session_stop(struct resp_session *s)
 {
 	ilist_remove(&s->link);
 	resp_request_cancel_all(&s->requests);
+	resp_room_release(&s->room);
 	resp_notify_stop(s);
 	resp_pipeline_release(&s->pipeline);
 	resp_call_free_all(&s->calls);
@@ -134,8 +142,10 @@ static void send_replies(struct resp_session *s)
 		resp_call_charge_reply(call); /* the connection charges it from now on */
 		if (reply.size > 0 && !call->muted)
 			conn_send_bytes(s->conn, buf_slice(&reply));
-		if (call == s->barrier)
+		if (call == s->barrier) {
 			s->barrier = NULL;
+			resp_room_release(&s->room);
+		}
 		resp_call_free(call);
 		conn_request_ended(s->conn);
 	}
@@ -148,8 +158,19 @@ bool resp_session_barrier_is_due(const struct resp_session *s)
 
 bool resp_session_is_full(const struct resp_session *s)
 {
+	size_t size = s->size - resp_multi_size(s);
+	if (size >= RESP_QUEUE_SIZE_SHORT && conn_memory_is_short(s->conn->set))
+		return true;
+
 	size_t size_max = s->pipeline.unadmitted > 0 ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
-	return s->closing || s->barrier || s->size - resp_multi_size(s) >= size_max;
+	return s->closing || s->barrier || size >= size_max;
+}
+
+void resp_session_pace_input(struct resp_session *s)
+{
+	s->pipeline.is_deserted = s->conn->input_ended;
+	conn_expect(s->conn, s->parser.expected_size, resp_multi_size(s));
+	conn_hold(s->conn, resp_session_is_full(s));
 }
 
 void resp_session_settle(struct resp_session *s)
@@ -157,7 +178,7 @@ void resp_session_settle(struct resp_session *s)
 	send_replies(s);
 	if (s->taking || !resp_session_is_open(s))
 		return;
-	conn_hold(s->conn, resp_session_is_full(s));
+	resp_session_pace_input(s);
 	if (s->closing || s->conn->input_ended || resp_session_barrier_is_due(s))
 		conn_wake(s->conn);
 }

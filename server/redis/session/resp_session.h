@@ -16,6 +16,7 @@
 
 #include "server/access/caller.h"
 #include "server/redis/engine/resp_pipeline.h"
+#include "server/redis/engine/resp_room.h"
 #include "server/redis/session/resp_bucket.h"
 #include "server/redis/session/resp_notify.h"
 #include "server/redis/session/resp_sentinel.h"
@@ -54,6 +55,7 @@ struct resp_session {
 	struct resp_call *barrier;     /* the last of `calls`, or NULL */
 	struct resp_pipeline pipeline; /* it has the settings of KV.CONSISTENCY and KV.ORDER */
 	struct ilist requests;         /* those that are no part of an operation */
+	struct resp_room room;         /* of those */
 	bool has_published;            /* since `calls` was last empty */
 	struct loop_timer pause;       /* see resp_call_pause */
 	void (*after_pause)(struct resp_call *call);
@@ -76,6 +78,9 @@ void resp_session_stop(struct resp_session *s);
 /** True if the barrier can start now; if no further command may be read. */
 bool resp_session_barrier_is_due(const struct resp_session *s);
 bool resp_session_is_full(const struct resp_session *s);
+
+/** Tells the connection whether it may be read, and how much memory that will take. */
+void resp_session_pace_input(struct resp_session *s);
 
 /** The policy of the selected bucket, with the connection's level. */
 struct bucket_policy resp_session_policy(const struct resp_session *s);

@@ -22,14 +22,10 @@ struct txn_step resp_steps_at(struct resp_op *op, uint32_t index)
 	return step;
 }
 
-/** False, with the call failed, if the node has no memory for a reply that can still be refused. */
-static bool afford_reply(struct resp_call *call)
+static void charge_reply(struct resp_call *call)
 {
 	call->op.reply_size = MAX(call->op.reply_size, call->reply.size);
-	if (resp_call_charge_reply(call) || !resp_op_is_tentative(&call->op))
-		return true;
-	resp_call_fail(call, RESP_MEMORY_ERROR);
-	return false;
+	resp_call_charge_reply(call);
 }
 
 static bool is_plain_put(struct txn_step s) { return txn_step_is_blind(&s) && !s.optional && !s.chained; }
@@ -50,8 +46,9 @@ static bool take(struct resp_op *op, uint32_t index, const struct msg_result *re
 		call->plan->take(call, result);
 	if (!call->failed && index + 1 == op->step_count && call->plan->finish)
 		call->plan->finish(call);
+	charge_reply(call);
 	/* Otherwise an error is a reply like any other, which holds only if what was read is still true. */
-	return afford_reply(call) && !(call->failed && (is_exec || op->method == METHOD_DIRECT));
+	return !(call->failed && (is_exec || op->method == METHOD_DIRECT));
 }
 
 void resp_steps_rewind(struct resp_op *op)
@@ -91,7 +88,8 @@ enum resp_progress resp_steps_run(struct resp_op *op, struct resp_view *view)
 	if (!call->plan->compute)
 		return resp_view_run(view, op);
 	enum resp_progress progress = call->plan->compute(call, view);
-	return afford_reply(call) ? progress : PROGRESS_ABORTED;
+	charge_reply(call);
+	return progress;
 }
 
 static bool command(struct resp_op *op, struct coll_call *ret)
@@ -189,8 +187,9 @@ void resp_steps_end(struct resp_call *call, const struct resp_plan *plan)
 	call->plan = plan;
 	if (why)
 		resp_call_fail(call, RESP_TOO_LARGE " %s", why);
-	if (call->failed || !resp_call_charge(call, call->steps.size))
+	if (call->failed)
 		return;
+	resp_call_charge(call, call->steps.size);
 	call->op.events = plan->compute ? &computed_events : &fixed_events;
 	call->op.step_count = resp_steps_of(&call->steps).count - call->op.watches.count;
 	call->op.policy = resp_call_policy(call);

@@ -110,7 +110,7 @@ void resp_host_init(struct resp_shard *shared, struct resp_claims *claims)
 	struct resp_engine *e = &shared->engine;
 	e->host = &host;
 	e->core = s->node.core;
-	e->budget = &s->server->budget;
+	e->desk = &s->desk;
 	e->claims = claims;
 	resp_engine_init(e, rng_entropy());
 	event_assign(&shared->tick_event, s->loop.base, -1, 0, on_tick_event, e);

@@ -60,7 +60,7 @@ void resp_script_unref(struct resp_script *script)
 {
 	if (!script || atomic_fetch_sub(&script->refs, 1) > 1)
 		return;
-	budget_give(script->budget, size_of(script));
+	budget_refund(script->budget, BUDGET_KEPT, size_of(script));
 	free(script);
 }
 
@@ -112,7 +112,7 @@ struct resp_script *resp_scripts_get(struct resp_scripts *scripts, struct slice 
 	if (source.size > 0)
 		memcpy(script + 1, source.data, source.size);
 	memcpy(script->sha, sha, sizeof sha);
-	budget_take_always(scripts->budget, size_of(script));
+	budget_charge(scripts->budget, BUDGET_KEPT, size_of(script));
 	return script;
 }
 
@@ -141,7 +141,7 @@ static struct script_pin *hold_new(struct resp_scripts *scripts, struct user *us
 	user->count++;
 	user->size += sizeof *hold + size_of(script);
 	scripts->size += sizeof *hold;
-	budget_take_always(scripts->budget, sizeof *hold);
+	budget_charge(scripts->budget, BUDGET_KEPT, sizeof *hold);
 	if (script->hold_count++ == 0) {
 		atomic_fetch_add(&script->refs, 1);
 		hmap_add(&scripts->by_sha, &script->node, hash_of(script->sha));
@@ -158,7 +158,7 @@ static void hold_free(struct resp_scripts *scripts, struct user *user, struct sc
 	user->count--;
 	user->size -= sizeof *hold + size_of(script);
 	scripts->size -= sizeof *hold;
-	budget_give(scripts->budget, sizeof *hold);
+	budget_refund(scripts->budget, BUDGET_KEPT, sizeof *hold);
 	free(hold);
 	if (--script->hold_count > 0)
 		return;

@@ -9,24 +9,27 @@
 #include "proto/limits.h"
 
 /* One command. */
-#define RESP_ARGS_MAX           (1u << 20)
-#define RESP_KEYLESS_ARGS_MAX   (1u << 16) /* of a command without keys, which runs without a pause */
-#define RESP_ARG_SIZE_MAX       VALUE_SIZE_MAX
-#define RESP_COMMAND_SIZE_MAX   (64u << 20)
-#define RESP_INLINE_SIZE_MAX    (64u << 10)
-#define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
-#define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
-#define RESP_LIST_SIZE_MAX      (16u << 20) /* the reply to MGET, SCAN or KEYS */
-#define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
+#define RESP_ARGS_MAX            (1u << 20)
+#define RESP_KEYLESS_ARGS_MAX    (1u << 16) /* of a command without keys, which runs without a pause */
+#define RESP_ARG_SIZE_MAX        VALUE_SIZE_MAX
+#define RESP_COMMAND_SIZE_MAX    (64u << 20)
+#define RESP_INLINE_SIZE_MAX     (64u << 10)
+#define RESP_GUEST_ARGS_MAX      10u /* before a login that is required; as in Redis */
+#define RESP_GUEST_ARG_SIZE_MAX  (16u << 10)
+#define RESP_LIST_SIZE_MAX       (16u << 20) /* the reply to MGET, SCAN or KEYS */
+#define RESP_LIST_TOO_LARGE_TEXT "the values exceed 16 MiB; get fewer keys at a time"
+#define RESP_KEYS_MAX            100000u /* keys in the reply to KEYS */
 
 /* One connection. */
 #define RESP_QUEUE_SIZE_MAX     (16u << 20)  /* bytes of commands and unsent replies from which on it is not read */
 #define RESP_QUEUE_SIZE_WAITING (256u << 10) /* the same while it waits for admission */
+#define RESP_QUEUE_SIZE_SHORT   (16u << 10)  /* and while the node is short of memory */
 #define RESP_MULTI_SIZE_MAX     (48u << 20)  /* memory of the commands after MULTI, besides RESP_QUEUE_SIZE_MAX */
 #define RESP_SILENCE_US         (3 * USEC_PER_SEC) /* after an EXEC that failed, until the connection is closed */
 
 /* One request, with its retries. */
-#define RESP_DEADLINE_US (10 * USEC_PER_SEC)  /* a large one has twice request_extra_ms more */
+#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* a large one has twice request_extra_ms more */
+#define RESP_DESERTED_US USEC_PER_SEC /* for which a read waits for memory if its client has closed its side */
 #define RESP_DOUBT_US    (300 * USEC_PER_SEC) /* if it may have removed what its reply returns */
 
 /* Channels. */

@@ -70,6 +70,7 @@ static enum resp_verdict parse_bulk(struct resp_parser *p, struct slice input, b
 	size_t end = at + (size_t)length + 2;
 	if (end > RESP_COMMAND_SIZE_MAX)
 		return refuse_beyond(p, "too big request", RESP_COMMAND_SIZE_MAX >> 20, "MiB");
+	p->expected_size = end;
 	if (end > input.size)
 		return RESP_INCOMPLETE;
 	if (input.data[end - 2] != '\r' || input.data[end - 1] != '\n')

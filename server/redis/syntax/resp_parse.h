@@ -19,10 +19,11 @@ enum resp_verdict {
 
 /** Zero it before each command. */
 struct resp_parser {
-	size_t size;    /* bytes checked; with RESP_PARSED, the size of the command */
-	uint32_t count; /* arguments; 0 with RESP_PARSED is an empty command, which gets no reply */
-	uint32_t seen;  /* private */
-	char why[64];   /* with RESP_MALFORMED: what follows "Protocol error: " */
+	size_t size;          /* bytes checked; with RESP_PARSED, the size of the command */
+	size_t expected_size; /* with RESP_INCOMPLETE: the command has at least so many bytes */
+	uint32_t count;       /* arguments; 0 with RESP_PARSED is an empty command, which gets no reply */
+	uint32_t seen;        /* private */
+	char why[64];         /* with RESP_MALFORMED: what follows "Protocol error: " */
 };
 
 /** Checks the command at the start of INPUT. GUEST applies the lower limits for a client that has yet to log in. */

@@ -21,6 +21,8 @@ static struct {
 	lua_State *main;
 	lua_State *thread; /* NULL after a run was abandoned */
 	size_t heap_size, heap_peak;
+	size_t report_size; /* the size of the heap at which the node is told next; 0 before the first run */
+	uint8_t growth;     /* that it was last told */
 	jmp_buf abandon;
 	struct slice next;      /* the RUN that abandoned the last run */
 	struct reader journal;  /* in the channel's input, which is not read while entries are left */
@@ -40,6 +42,14 @@ static struct {
 
 enum { DRAFT_ARGC_AT = 2, DRAFT_NAME_AT = DRAFT_ARGC_AT + sizeof(uint32_t) };
 
+static void report_growth(void)
+{
+	_Static_assert(SCRIPT_HEAP_SIZE_MAX / SCRIPT_GROWTH_SIZE <= UINT8_MAX, "a byte holds any growth");
+	for (; state.heap_size >= state.report_size; state.report_size += SCRIPT_GROWTH_SIZE)
+		state.growth++;
+	channel_report_growth(state.growth);
+}
+
 static void *allocate(void *data, void *old, size_t old_size, size_t size)
 {
 	state.heap_size = state.heap_size - old_size + size;
@@ -52,6 +62,8 @@ static void *allocate(void *data, void *old, size_t old_size, size_t size)
 	void *moved = allowed ? realloc(old, size) : NULL;
 	if (!moved)
 		channel_exhausted();
+	if (state.report_size > 0 && state.heap_size >= state.report_size)
+		report_growth();
 	return moved;
 }
 
@@ -198,6 +210,8 @@ static lua_State *prepare(uint64_t seed)
 	if (state.heap_size > SCRIPT_KEPT_SIZE_MAX)
 		lua_gc(state.thread, LUA_GCCOLLECT, 0);
 	buf_clear(&state.place);
+	state.report_size = state.heap_size + SCRIPT_GROWTH_SIZE;
+	state.growth = 0;
 	return state.thread;
 }
 

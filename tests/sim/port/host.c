@@ -14,7 +14,7 @@
 #define ADMISSION_MAX_US (30 * USEC_PER_MSEC)
 #define MEMORY_SIZE      (1u << 30)
 #define PAGE_BYTES       1024u
-#define SCARCE_PPM       200000u /* of processes: until healing, only small views fit */
+#define SCARCE_PPM       200000u /* of processes: large requests run one at a time */
 
 /* --- timers --- */
 
@@ -89,6 +89,24 @@ static void wake(struct resp_engine *e, usec_t due_us)
 		sim_timer_set(&s->later, n, sim_node_time_of(n, due_us + 1) - n->sim->now_us);
 	else if (!s->soon.event)
 		sim_timer_set(&s->soon, n, rng_below(rng_of(s->host), CROSSING_MAX_US));
+}
+
+/* --- memory --- */
+
+static void wake_desk(struct workspace_desk *desk)
+{
+	struct sim_shard *s = container_of(desk, struct sim_shard, desk);
+	sim_timer_set(&s->memory, s->host->node, rng_below(rng_of(s->host), CROSSING_MAX_US));
+}
+
+/* A shard does this after each round. Here it is done now and then, while anybody waits. */
+static void on_memory_timer(struct sim_timer *t)
+{
+	struct sim_shard *s = container_of(t, struct sim_shard, memory);
+	workspace_hand_out(&s->host->budget);
+	workspace_serve(&s->desk);
+	if (!t->event && workspace_waiting_count(&s->host->budget) > 0)
+		sim_timer_set(t, s->host->node, 1 + rng_below(rng_of(s->host), ADMISSION_MAX_US));
 }
 
 /* --- requests --- */
@@ -281,8 +299,8 @@ struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_ho
 	struct sim_host *h = xcalloc(1, sizeof *h);
 	h->guest = (struct sim_guest){.answered = on_answered, .crashed = on_crashed};
 	h->node = n;
-	h->budget.limit =
-		!n->sim->healed && rng_chance(&n->sim->disk_rng, SCARCE_PPM) ? RESP_SMALL_SIZE : MEMORY_SIZE;
+	bool is_scarce = rng_chance(&n->sim->disk_rng, SCARCE_PPM);
+	budget_init(&h->budget, is_scarce ? MEMORY_TRIFLE_SIZE : MEMORY_SIZE);
 	h->claims = resp_claims_new();
 	h->delay_ppm = rates_ppm[rng_below(rng_of(h), ARRAY_SIZE(rates_ppm))];
 	h->stall_ppm = rates_ppm[rng_below(rng_of(h), ARRAY_SIZE(rates_ppm))] / 4;
@@ -295,18 +313,14 @@ struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_ho
 		s->later.run = on_later;
 		s->engine.host = &calls;
 		s->engine.core = n->cores[i].core;
-		s->engine.budget = &h->budget;
+		s->memory.run = on_memory_timer;
+		workspace_desk_init(&s->desk, &h->budget, wake_desk);
+		s->engine.desk = &s->desk;
 		s->engine.claims = h->claims;
 		resp_engine_init(&s->engine, rng_next(rng_of(h)));
 	}
 	n->guest = &h->guest;
 	return h;
-}
-
-void sim_host_heal(struct sim_node *n)
-{
-	if (n->guest)
-		host_at(n->guest)->budget.limit = MEMORY_SIZE;
 }
 
 void sim_host_stop(struct sim_node *n)
@@ -324,6 +338,7 @@ void sim_host_stop(struct sim_node *n)
 		resp_engine_release(&s->engine);
 		sim_timer_cancel(&s->soon);
 		sim_timer_cancel(&s->later);
+		sim_timer_cancel(&s->memory);
 	}
 	if (budget_used(&h->budget) != 0)
 		verdict_fail(&n->sim->verdict, "leftovers", UINT32_MAX,
@@ -338,7 +353,7 @@ bool sim_host_is_idle(const struct sim_node *n)
 	const struct sim_host *h = n->guest ? host_at(n->guest) : NULL;
 	for (uint32_t i = 0; h && i < n->sim->options.core_count; i++) {
 		const struct resp_engine *e = &h->shards[i].engine;
-		if (e->expected_size != 0 || !ilist_is_empty(&e->requests) || !ilist_is_empty(&e->groups) ||
+		if (!ilist_is_empty(&e->requests) || !ilist_is_empty(&e->groups) ||
 		    memcmp(e->writers, no_writers, sizeof no_writers) != 0)
 			return false;
 	}

@@ -24,7 +24,8 @@ void sim_timer_cancel(struct sim_timer *timer);
 struct sim_shard {
 	struct resp_engine engine;
 	struct sim_host *host;
-	struct sim_timer soon, later;
+	struct workspace_desk desk;
+	struct sim_timer soon, later, memory;
 };
 
 struct sim_host {
@@ -53,9 +54,6 @@ void sim_host_start_with(struct sim *sim, const struct sim_options *options);
 
 /** The port of N, which is ready; started if need be. When it ends, CLOSE_ALL has to release its pipelines. */
 struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_host *host));
-
-/** The port of N, if it has one, is no longer short of memory. */
-void sim_host_heal(struct sim_node *n);
 
 /** Ends the port of N, if it has one. A crash does the same. */
 void sim_host_stop(struct sim_node *n);

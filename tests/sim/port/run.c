@@ -61,8 +61,6 @@ static bool works_and_recovers(struct sim_port *r, struct sim_workers *workers)
 	if (sim->verdict.violated)
 		return false;
 	faults_heal(sim);
-	for (uint32_t i = 0; i < sim->options.node_count; i++)
-		sim_host_heal(&sim->nodes[i]);
 	/* Such disks, or so few operations, could use up a command's deadline. */
 	sim->options.disk_max_us = MIN(sim->options.disk_max_us, sim->options.disk_min_us + 5 * USEC_PER_MSEC);
 	sim_txn_lift_limit(sim);

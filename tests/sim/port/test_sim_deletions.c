@@ -124,8 +124,6 @@ static bool connect_client(struct sim *sim, struct client *c)
 	if (!catalog || !catalog_bucket_numbered(catalog, SIM_TXN_BUCKET))
 		return false;
 	c->host = sim_host_of(n, close_all);
-	if (sim->healed || rng_below(&sim->rng, 2) == 0)
-		sim_host_heal(n);
 	c->host->shards[shard].engine.keys_max = VIEW_KEYS;
 	resp_pipeline_init(&c->pipeline, &c->host->shards[shard].engine, is_congested);
 	return true;

@@ -360,8 +360,6 @@ static void work(struct run *r)
 	sim_until(sim, has_begun_all, WORK_MAX_US);
 	r->works = false;
 	faults_heal(sim);
-	for (uint32_t i = 0; i < sim->options.node_count; i++)
-		sim_host_heal(&sim->nodes[i]);
 	sim->options.disk_max_us = MIN(sim->options.disk_max_us, sim->options.disk_min_us + 5 * USEC_PER_MSEC);
 	sim_txn_lift_limit(sim);
 	r->port.is_calm = ends(r) && sim_finish(sim);

@@ -29,12 +29,10 @@ static void sums_and_limits_are_exact_with_more_threads_than_stripes(void **stat
 	const int64_t sum = (int64_t)THREADS * ROUNDS * (TAKEN - GIVEN);
 	assert_int_equal(striped_sum(&counter), THREADS * ROUNDS);
 	assert_int_equal(striped_sum(&gauge), sum);
-	assert_true(striped_exceeds(&gauge, sum - 1));
-	assert_false(striped_exceeds(&gauge, sum));
+	assert_in_range(striped_bound(&gauge), sum, sum + 2 * STRIPED_ERROR_MAX);
 	striped_add(&gauge, -sum);
-	assert_false(striped_exceeds(&gauge, 0));
-	striped_add(&gauge, 1);
-	assert_true(striped_exceeds(&gauge, 0));
+	assert_int_equal(striped_sum(&gauge), 0);
+	assert_in_range(striped_bound(&gauge), 0, 2 * STRIPED_ERROR_MAX);
 }
 
 int main(void)

@@ -294,6 +294,11 @@ static void rules_about_settings(void **state)
 	nodes[0].connections = 11000;
 	assert_found("connections.limit", DOCTOR_WARNING, "n1",
 		     "n1 has 11000 client connections, and its limit is 12000", "kvctl client ls");
+	nodes[1].memory_bound_bytes = 512 << 20;
+	nodes[1].machine_memory_bytes = 256 << 20;
+	assert_found("memory.small", DOCTOR_WARNING, "n2",
+		     "the settings of n2 allow it 512 MiB of memory, but its machine or container has 256 MiB",
+		     "limits.memory");
 	nodes[2].connections_max = 500;
 	nodes[2].open_files_max = 1024;
 	assert_found("files.limit", DOCTOR_WARNING, "n3",

@@ -2,8 +2,8 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "proto/request_facts.h"
 #include "replication/core/core.h"
-#include "replication/core/read_room.h"
 #include "replication/index/index_limits.h"
 #include "replication/model/intent.h"
 #include "replication/range/range_limits.h"
@@ -426,30 +426,28 @@ static void heartbeats_tell_which_node_is_still_building(void **state)
 	cluster_free(c);
 }
 
-static void a_scan_that_keeps_large_pages_waits_for_its_turn(void **state)
+static bool has_no_room(void *host, enum core_use use, size_t size) { return use != USE_CLIENT; }
+
+static void a_scan_that_lacks_memory_says_how_much(void **state)
 {
-	static char large[READ_ROOM_SMALL_SIZE];
+	static char large[4 * MEMORY_TRIFLE_SIZE];
 	struct cluster *c = indexed_cluster(3);
 	struct node_core *core = c->nodes[0].core;
-	struct read_room other = {0};
 	memset(large, 'v', sizeof large - 1);
 	put(c, "large", large);
 
-	assert_true(read_room_reserve(core, &other, READ_ROOMS_SIZE_MIN, USEC_NEVER, /* done= */ NULL));
+	core->config.has_room = has_no_room;
 	assert_int_equal(scan(c, 0, strong), KV_OVERLOADED);
+	assert_true(result_lacked_size(&c->result) >= sizeof large - 1);
 
 	uint32_t answers = c->answers;
-	const struct msg m = {.opcode = OP_RANGE, .id = 1, .request = {.level = LEVEL_STRONG, .deadline_ms = 2000}};
+	const struct msg m = {
+		.opcode = OP_RANGE, .id = 1, .request = {.level = LEVEL_STRONG, .local.room = ROOM_ANY}};
 	step(c, 0, &(struct node_event){.kind = EV_REQUEST, .request = {CLIENT, &m, c->mono_us}});
-	pass(c, USEC_PER_SEC);
-	assert_int_equal(c->answers, answers);
-	assert_int_equal(core->op_bytes, 0);
-
-	read_room_release(core, &other);
 	pass(c, 10 * USEC_PER_MSEC);
 	assert_int_equal(c->answers, answers + 1);
 	assert_int_equal(c->result.item_count, 1);
-	assert_int_equal(read_rooms_memory(core), 0);
+	assert_int_equal(node_core_memory(core).operations, 0);
 	cluster_free(c);
 }
 
@@ -466,7 +464,7 @@ int main(void)
 		cmocka_unit_test(a_scan_has_the_rows_of_dead_keys_removed),
 		cmocka_unit_test(one_page_passes_many_expired_keys_and_the_next_scan_does_not_meet_them),
 		cmocka_unit_test(a_page_keeps_its_progress_when_a_later_round_fails),
-		cmocka_unit_test(a_scan_that_keeps_large_pages_waits_for_its_turn),
+		cmocka_unit_test(a_scan_that_lacks_memory_says_how_much),
 		cmocka_unit_test(an_expired_value_is_not_listed),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
 		cmocka_unit_test(rows_move_with_their_partitions),

@@ -23,6 +23,7 @@ struct host {
 	struct loop loop;
 	struct conn_set conns;
 	struct budget budget;
+	struct workspace_desk desk;
 	struct server_stats stats;
 	pthread_t thread;
 	uint8_t *filler;
@@ -83,7 +84,14 @@ static void on_message(void *owner, struct conn *c, const struct frame_header *h
 
 static const struct conn_events events = {.hello = on_hello, .message = on_message};
 
-static void after_round(void *data) { conn_set_flush(&host->conns); }
+static void after_round(void *data)
+{
+	workspace_serve(&host->desk);
+	conn_set_flush(&host->conns);
+	workspace_hand_out(&host->budget);
+}
+
+static void wake_host(struct workspace_desk *desk) { loop_wake(&host->loop); }
 
 static void *host_main(void *data)
 {
@@ -128,14 +136,15 @@ static void stop_it(void) { loop_stop(&host->loop); }
 static int host_up(void **state)
 {
 	host = xcalloc(1, sizeof *host);
-	host->budget.limit = 64 << 20;
+	budget_init(&host->budget, 64 << 20);
+	workspace_desk_init(&host->desk, &host->budget, wake_host);
 	host->filler = xcalloc(1, VALUE_MAX);
 	if (loop_init(&host->loop, NULL) != KV_OK)
 		return -1;
 	loop_set_after_round(&host->loop, after_round, NULL);
 	conn_set_init(&host->conns, &(struct conn_config){.loop = &host->loop,
 							  .events = &events,
-							  .budget = &host->budget,
+							  .desk = &host->desk,
 							  .stats = &host->stats,
 							  .inflight_max = INFLIGHT,
 							  .value_size_max = VALUE_MAX,
@@ -410,42 +419,76 @@ static void a_client_that_takes_no_answers_is_not_read(void **state)
 	}
 }
 
+static void let_output_stand(void) { conn_set_check_times(&host->conns, clock_mono_us() + CONN_UNREAD_US); }
+
 static void too_much_unsent_output_closes(void **state)
 {
 	say_hello();
 	struct msg cas = request(OP_CAS, "k");
 	assert_true(wire_send(&client, &cas));
+	while (budget_used(&host->budget) < OUTPUT_MAX)
+		sched_yield();
+	assert_int_equal(stats_get(&host->stats.connections_overrun), 0);
+	on_host(let_output_stand);
 	assert_true(wire_is_closed(&client));
 	assert_int_equal(stats_get(&host->stats.connections_overrun), 1);
 }
 
-static void shrink_budget(void) { host->budget.limit = 1 << 20; }
+static struct workspace rival;
 
-static void a_request_that_memory_cannot_hold_is_refused_and_skipped(void **state)
+/** Another request that is larger than the memory is being received. */
+static void take_the_lead(void)
 {
-	say_hello();
-	on_host(shrink_budget);
-	uint8_t *value = xcalloc(1, VALUE_MAX);
-	struct msg put = request(OP_PUT, "k"), reply;
-	put.request.value = slice_of(value, VALUE_MAX);
-	assert_true(wire_send(&client, &put));
-	assert_true(wire_receive(&client, &reply));
-	assert_true(is_error(&reply, OP_PUT, put.id, KV_OVERLOADED));
-	assert_true(reply.result.retry_after_ms > 0);
-	assert_alive();
-	free(value);
+	host->budget.limit = VALUE_MAX / 2;
+	rival = (struct workspace){.desk = &host->desk, .stage = WORKSPACE_INPUT};
+	assert_true(workspace_resize(&rival, VALUE_MAX) && rival.leads);
 }
 
-static struct budget shares;
+static void give_up_the_lead(void) { workspace_release(&rival); }
 
-static void clients_leave_room_for_what_other_nodes_send(void **state)
+static void let_input_wait(void) { conn_set_check_times(&host->conns, clock_mono_us() + CONN_WAIT_US); }
+
+/** Sends the start of a large put, and its rest after THEN has run while it waits for memory. Returns its ID. */
+static uint64_t put_behind_a_leader(void (*then)(void))
 {
-	shares = (struct budget){.limit = 1000};
-	assert_true(budget_take_client(&shares, 700));
-	assert_false(budget_take_client(&shares, 100));
-	assert_true(budget_take(&shares, 300));
-	assert_false(budget_take(&shares, 1));
-	assert_int_equal(budget_used(&shares), 1000);
+	say_hello();
+	on_host(take_the_lead);
+
+	struct msg put = request(OP_PUT, "k");
+	put.request.value = slice_of(host->filler, VALUE_MAX);
+	CLEANUP(buf_release) struct buf frame = BUF_INIT;
+	encode(&put, &frame);
+	assert_true(wire_send_bytes(&client, frame.data, 100));
+	while (workspace_waiting_count(&host->budget) == 0)
+		sched_yield();
+
+	on_host(then);
+	assert_true(wire_send_bytes(&client, frame.data + 100, frame.size - 100));
+	return put.id;
+}
+
+static void a_request_that_is_larger_than_the_memory_gets_its_turn(void **state)
+{
+	put_behind_a_leader(give_up_the_lead);
+	while (host->seen == 0)
+		sched_yield();
+
+	struct msg reply;
+	on_host(answer_pending);
+	assert_true(wire_receive(&client, &reply));
+	assert_int_equal(reply.result.status, KV_OK);
+}
+
+static void a_request_that_waits_too_long_for_memory_is_refused_and_skipped(void **state)
+{
+	uint64_t id = put_behind_a_leader(let_input_wait);
+
+	struct msg reply;
+	assert_true(wire_receive(&client, &reply));
+	assert_true(is_error(&reply, OP_PUT, id, KV_OVERLOADED));
+	assert_true(reply.result.retry_after_ms > 0);
+	assert_alive();
+	on_host(give_up_the_lead);
 }
 
 static bool handle_is_gone;
@@ -631,7 +674,7 @@ static void one_handshake_too_many_ends_the_oldest(void **state)
 	assert_int_equal(loop_init(&loop, NULL), KV_OK);
 	conn_set_init(&conns, &(struct conn_config){.loop = &loop,
 						    .events = &events,
-						    .budget = &budget,
+						    .desk = &(struct workspace_desk){.budget = &budget},
 						    .stats = &stats,
 						    .tls = tls,
 						    .silent_max = {[HELLO_CLIENT] = HANDSHAKES, [HELLO_PEER] = 1},
@@ -683,8 +726,8 @@ int main(void)
 		host_test(no_more_requests_than_the_window_reach_the_owner),
 		host_test(a_client_that_takes_no_answers_is_not_read),
 		host_test(too_much_unsent_output_closes),
-		host_test(a_request_that_memory_cannot_hold_is_refused_and_skipped),
-		cmocka_unit_test(clients_leave_room_for_what_other_nodes_send),
+		host_test(a_request_that_waits_too_long_for_memory_is_refused_and_skipped),
+		host_test(a_request_that_is_larger_than_the_memory_gets_its_turn),
 		host_test(the_handle_of_a_closed_connection_finds_nothing),
 		host_test(a_stream_that_ends_has_time_to_read_its_replies),
 		host_test(who_says_no_hello_in_time_is_closed),

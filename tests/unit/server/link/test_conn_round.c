@@ -15,6 +15,7 @@ static struct {
 	struct loop loop;
 	struct conn_set conns;
 	struct budget budget;
+	struct workspace_desk desk;
 	struct server_stats stats;
 	int fds[CLIENTS];
 	struct conn *of[CLIENTS];
@@ -91,11 +92,12 @@ static int up(void **state)
 	CLEANUP(buf_release) struct buf frame = BUF_INIT;
 	assert_int_equal(codec_encode(&hello, &frame), KV_OK);
 	memset(&t, 0, sizeof t);
-	t.budget.limit = 64 << 20;
+	budget_init(&t.budget, 64 << 20);
+	workspace_desk_init(&t.desk, &t.budget, /* wake= */ NULL);
 	assert_int_equal(loop_init(&t.loop, NULL), KV_OK);
 	conn_set_init(&t.conns, &(struct conn_config){.loop = &t.loop,
 						      .events = &events,
-						      .budget = &t.budget,
+						      .desk = &t.desk,
 						      .stats = &t.stats,
 						      .inflight_max = SEEN_MAX,
 						      .value_size_max = LARGE});
@@ -176,10 +178,10 @@ static void a_refused_body_is_skipped_though_the_window_closes_meanwhile(void **
 {
 	CLEANUP(buf_release) struct buf frames = BUF_INIT;
 	add_put(&frames, 100, LARGE);
-	t.budget.limit = LARGE / 2;
 	t.conns.config.inflight_max = 1;
 	arrive(0, frames.data, LARGE / 4);
 	conn_set_flush(&t.conns);
+	conn_refuse_frame(t.of[0]);
 	arrive(0, frames.data + LARGE / 4, frames.size - LARGE / 4);
 	conn_request_began(t.of[0]);
 	conn_set_flush(&t.conns);

@@ -8,7 +8,8 @@ void fixture_init(struct fixture *f, struct script_pool_options options)
 	memset(f, 0, sizeof *f);
 	assert_int_equal(loop_init(&f->loop, NULL), KV_OK);
 	options.quick_us = MAX(options.quick_us, (usec_t)1); /* bundles only where a test asks for them */
-	f->pool = script_pool_new(&f->loop, &f->stats, &options);
+	budget_init(&f->budget, UINT32_MAX);
+	f->pool = script_pool_new(&f->loop, &f->stats, &f->budget, &options);
 }
 
 void fixture_release(struct fixture *f)

@@ -8,6 +8,7 @@
 struct fixture {
 	struct loop loop;
 	struct server_stats stats;
+	struct budget budget;
 	struct script_pool *pool;
 };
 

@@ -7,7 +7,8 @@
 enum { PAGE = 1 << 20, MEMORY = 64 << 20 };
 
 static struct budget budget = {.limit = MEMORY};
-static struct conn_set set = {.config.budget = &budget, .config.output_max = CONN_OUTPUT_MAX};
+static struct workspace_desk desk = {.budget = &budget};
+static struct conn_set set = {.config.desk = &desk, .config.output_max = CONN_OUTPUT_MAX};
 
 static void a_poll_that_was_refused_has_room_that_new_ones_cannot_take(void **state)
 {
@@ -24,10 +25,10 @@ static void a_poll_that_was_refused_has_room_that_new_ones_cannot_take(void **st
 static void a_large_reply_waits_while_memory_is_short(void **state)
 {
 	const struct conn c = {.set = &set};
-	assert_true(budget_take(&budget, MEMORY));
+	budget_charge(&budget, BUDGET_REPLIES, MEMORY + 1);
 	assert_false(poll_room_on(&c, PAGE, POLL_AGE_MAX));
 	assert_true(poll_room_on(&c, 4096, 0));
-	budget_give(&budget, MEMORY);
+	budget_refund(&budget, BUDGET_REPLIES, MEMORY + 1);
 }
 
 static void refused_polls_get_turns_in_order_and_within_a_minute(void **state)
@@ -52,17 +53,6 @@ static void a_poll_that_is_refused_again_and_again_backs_off(void **state)
 	}
 }
 
-static void replies_between_shards_are_bounded(void **state)
-{
-	_Atomic size_t transit = 0;
-	while (poll_transit_enter(&transit, PAGE))
-		assert_true(transit <= POLL_TRANSIT_SIZE);
-	assert_int_equal(transit, POLL_TRANSIT_SIZE);
-	assert_true(poll_transit_enter(&transit, POLL_SMALL_SIZE));
-	poll_transit_leave(&transit, 2 * PAGE);
-	assert_true(poll_transit_enter(&transit, PAGE));
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -70,7 +60,6 @@ int main(void)
 		cmocka_unit_test(a_large_reply_waits_while_memory_is_short),
 		cmocka_unit_test(refused_polls_get_turns_in_order_and_within_a_minute),
 		cmocka_unit_test(a_poll_that_is_refused_again_and_again_backs_off),
-		cmocka_unit_test(replies_between_shards_are_bounded),
 	};
 	return test_run("poll_room", tests);
 }

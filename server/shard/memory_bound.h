@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The most memory that a node takes, its script processes included, and the backstop that holds it to that.
+ *
+ * The problem: the account (server/sys/budget.h) knows what the node holds, but not what the allocator keeps of freed memory, or what
+ * RocksDB takes beyond its settings. So the resident size is measured too. Freed memory is returned at once when the bound comes near,
+ * and if that is not enough, the account shrinks.
+ */
+#ifndef KV_SERVER_MEMORY_BOUND_H
+#define KV_SERVER_MEMORY_BOUND_H
+
+#include "server/config/config.h"
+#include "server/sys/budget.h"
+
+#define BOUND_BASE_SIZE    (32u << 20) /* of an empty node */
+#define BOUND_SHARD_SIZE   (4u << 20)
+#define BOUND_READER_SIZE  (8u << 20)   /* one value for each reader thread */
+#define BOUND_MARGIN_MAX   (256u << 20) /* for the leader, the reserves, and compactions of large values, */
+#define BOUND_MARGIN_SHARE 4u           /* and at most this fraction of the machine's memory */
+#define BOUND_TIGHT_US     (10 * USEC_PER_SEC)
+
+struct memory_bound {
+	uint64_t fixed_size;                /* set once: the caches, the threads and the base */
+	uint64_t margin_size, machine_size; /* likewise */
+	usec_t tight_until_us;              /* freed memory is not kept; 0: it is */
+};
+
+struct memory_bound memory_bound_of(const struct config *config);
+
+/** The formula of docs/guide/deploying.md, with the present limit of BUDGET. Any thread. */
+uint64_t memory_bound_size(const struct memory_bound *b, const struct budget *budget);
+
+/** The backstop. One thread calls this several times a second. */
+void memory_bound_enforce(struct memory_bound *b, struct budget *budget, usec_t now_us);
+
+#endif

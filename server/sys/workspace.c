@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/sys/workspace.h"
+
+#include "base/mutant.h"
+
+/* In eighths of the limit. */
+enum {
+	INPUT_SHARE = 4, /* with more, the requests that have been received would find no memory to run */
+	SMALL_SHARE = 7, /* with more, small replies that lie unread would stop the leader */
+	SMALL_RESERVE = 1,
+	WORK_RESERVE =
+		2, /* for those who have waited, so that a slow link or disk does not leave them to the leader alone */
+};
+
+static struct workspace *workspace_at(struct ilink *link)
+{
+	return link ? container_of(link, struct workspace, link) : NULL;
+}
+
+static enum budget_use use_of(enum workspace_stage stage)
+{
+	return stage == WORKSPACE_INPUT ? BUDGET_INPUT : BUDGET_REPLIES;
+}
+
+void workspace_desk_init(struct workspace_desk *desk, struct budget *budget,
+			 void (*wake)(struct workspace_desk *desk))
+{
+	*desk = (struct workspace_desk){.budget = budget, .wake = wake};
+	ilist_init(&desk->served);
+}
+
+/* ---- Who may go on ---- */
+
+static bool has_room(const struct budget *budget, enum workspace_stage stage, size_t size)
+{
+	if (stage == WORKSPACE_WORK)
+		return !budget_is_full(budget, size);
+	return budget_use_is_within(budget, BUDGET_INPUT, size, INPUT_SHARE) && budget_is_within(budget, size, 8);
+}
+
+static bool passes_queue(const struct budget *budget, enum workspace_stage stage, size_t size)
+{
+	if (size <= MEMORY_TRIFLE_SIZE)
+		return true;
+
+	if (size > WORKSPACE_SMALL_SIZE)
+		return false;
+
+	/* Unlike replies, input does not go away by itself, so it has no reserve. */
+	if (stage == WORKSPACE_INPUT)
+		return !budget_is_exhausted(budget);
+
+	return budget_is_within(budget, size, SMALL_SHARE) ||
+	       budget_use_is_within(budget, BUDGET_REPLIES, size, SMALL_RESERVE);
+}
+
+bool workspace_fits(const struct budget *budget, enum workspace_stage stage, size_t size)
+{
+	return passes_queue(budget, stage, size) ||
+	       (budget->queues[stage].count == 0 && has_room(budget, stage, size));
+}
+
+bool workspace_awaits_readers(const struct budget *budget)
+{
+	return !budget_allows(budget, BUDGET_REPLIES) &&
+	       budget_used(budget) > budget_limit(budget) + WORKSPACE_UNREAD_SIZE;
+}
+
+/** With the mutex held. */
+static bool take_lead(struct budget *budget, enum workspace_stage stage)
+{
+	bool is_taken = budget->queues[stage].has_leader || (MUTANT(memorylead) && budget_is_full(budget, 0));
+	if (is_taken || workspace_awaits_readers(budget))
+		return false;
+
+	budget->queues[stage].has_leader = true;
+	return true;
+}
+
+/** With the mutex held. False if W, the oldest, has to wait on. */
+static bool give_turn(struct budget *budget, struct workspace *w)
+{
+	bool has_reserve =
+		w->stage == WORKSPACE_WORK && budget_use_is_within(budget, BUDGET_REPLIES, w->wanted, WORK_RESERVE);
+
+	if (has_reserve || has_room(budget, w->stage, w->wanted)) {
+		budget_charge(budget, use_of(w->stage), w->wanted);
+		w->turn = TURN_FITS;
+	} else if (take_lead(budget, w->stage)) {
+		w->turn = TURN_LEADS;
+	}
+	return w->turn != TURN_QUEUED;
+}
+
+void workspace_hand_out(struct budget *budget)
+{
+	if (workspace_waiting_count(budget) == 0)
+		return;
+
+	pthread_mutex_lock(&budget->mutex);
+	for (struct budget_queue *queue = budget->queues; queue < budget->queues + WORKSPACE_STAGES; queue++) {
+		for (struct workspace *w;
+		     (w = workspace_at(ilist_first(&queue->waiting))) && give_turn(budget, w);) {
+			ilist_remove(&w->link);
+			queue->count--;
+			ilist_push_back(&w->desk->served, &w->link);
+			if (!atomic_exchange(&w->desk->has_served, true))
+				w->desk->wake(w->desk);
+		}
+	}
+	pthread_mutex_unlock(&budget->mutex);
+}
+
+/* ---- One workspace ---- */
+
+void workspace_hold(struct workspace *w, size_t size)
+{
+	budget_settle(w->desk->budget, use_of(w->stage), &w->charged, w->leads ? 0 : MAX(size, w->reserved));
+}
+
+bool workspace_resize(struct workspace *w, size_t size)
+{
+	struct budget *budget = w->desk->budget;
+	KV_ASSERT(!w->waits);
+
+	bool may_hold = w->leads || size <= w->charged || passes_queue(budget, w->stage, size);
+
+	/* One that is large already has had its turn, and frees more by finishing than by starting again. */
+	bool is_first = budget->queues[w->stage].count == 0;
+	if (!may_hold && (is_first || w->charged > WORKSPACE_SMALL_SIZE))
+		may_hold = has_room(budget, w->stage, size - w->charged);
+
+	if (!may_hold && is_first) {
+		pthread_mutex_lock(&budget->mutex);
+		may_hold = w->leads = take_lead(budget, w->stage);
+		pthread_mutex_unlock(&budget->mutex);
+	}
+
+	if (may_hold)
+		workspace_hold(w, size);
+	return may_hold;
+}
+
+void workspace_wait(struct workspace *w, size_t size)
+{
+	struct budget *budget = w->desk->budget;
+	struct budget_queue *queue = &budget->queues[w->stage];
+	KV_ASSERT(!w->waits && !w->leads && w->resume);
+
+	/* BUDGET_REPLIES has to empty by itself. */
+	w->reserved = 0;
+	if (w->stage == WORKSPACE_WORK)
+		workspace_hold(w, 0);
+
+	w->waits = true;
+	w->wanted = size;
+	w->turn = TURN_QUEUED;
+
+	pthread_mutex_lock(&budget->mutex);
+	struct ilink *younger = w->age != 0 ? ilist_first(&queue->waiting) : NULL;
+	while (younger && workspace_at(younger)->age < w->age)
+		younger = ilist_next(&queue->waiting, younger);
+	if (w->age == 0)
+		w->age = ++budget->last_age;
+	ilist_insert_after(younger ? younger->prev : queue->waiting.head.prev, &w->link);
+	queue->count++;
+	pthread_mutex_unlock(&budget->mutex);
+
+	w->desk->wake(w->desk);
+}
+
+/** With the mutex held. W stops waiting, and keeps what it has been given. */
+static void end_wait(struct budget *budget, struct workspace *w)
+{
+	ilist_remove(&w->link);
+	w->waits = false;
+	w->leads = w->turn == TURN_LEADS;
+	if (w->turn == TURN_QUEUED)
+		budget->queues[w->stage].count--;
+	if (w->turn == TURN_FITS)
+		w->charged += w->wanted;
+}
+
+void workspace_release(struct workspace *w)
+{
+	struct budget *budget = w->desk->budget;
+
+	if (w->waits || w->leads) {
+		pthread_mutex_lock(&budget->mutex);
+		if (w->waits)
+			end_wait(budget, w);
+		if (w->leads)
+			budget->queues[w->stage].has_leader = false;
+		pthread_mutex_unlock(&budget->mutex);
+	}
+
+	w->leads = false;
+	w->age = 0;
+	if (!MUTANT(memoryleak))
+		w->reserved = 0;
+	workspace_hold(w, 0);
+}
+
+void workspace_serve(struct workspace_desk *desk)
+{
+	while (desk->has_served) {
+		pthread_mutex_lock(&desk->budget->mutex);
+		struct workspace *w = workspace_at(ilist_first(&desk->served));
+		if (w)
+			end_wait(desk->budget, w);
+		desk->has_served = !ilist_is_empty(&desk->served);
+		pthread_mutex_unlock(&desk->budget->mutex);
+
+		if (w) {
+			w->reserved = w->wanted;
+			workspace_hold(w, 0);
+			w->resume(w);
+		}
+	}
+}
