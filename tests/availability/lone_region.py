@@ -6,17 +6,22 @@ The tests share one cluster, and each goes on where the last one ended.
 usage: lone_region.py KVCTL KVD      (TAP on stdout)
 """
 
+import functools
 import sys
+import threading
+import time
 
+from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from helpers.node_state import pid_of
 from helpers.outages import selected
-from helpers.resp import PATIENCE, addresses, connect, wait_until_serving
+from helpers.resp import PATIENCE, addresses, connect, together, wait_until_serving
 
 EAST, WEST = ['n1', 'n2', 'n3'], ['n4', 'n5', 'n6']
 N4, N5, N6 = 3, 4, 5  # positions
 BUCKETS = {'near': 4, 'shop': 2}
 QUOTA = 100_000
+PROMPT_SECONDS = 8  # the Redis port retries other writes for 10 s
 
 
 class TwoRegions(Cluster):
@@ -56,13 +61,32 @@ def each_region_agrees_on_a_local_master_and_all_on_the_single_one(c):
         equal([row[1] for row in r('SENTINEL', 'SENTINELS', 'kvd-local')], [b'n4', b'n6'])
 
 
-def east_hangs(c):
-    for node in EAST:
-        pause(pid_of(c, node))
-    wait_until_alone(c, [N4, N5, N6])
+def writes_in_flight_stall_their_connections_only_until_the_outage_is_known(c):
+    """Of so many, some are between their two rounds when east hangs, and so in doubt."""
+    def count(key):
+        with selected(c, 'shop', N5) as r:
+            equal(r('INCR', key), ':1')
+            running.wait(PATIENCE)
+            while not hung.is_set():
+                began = time.monotonic()
+                r('INCR', key)
+                claim(time.monotonic() - began, '<', PROMPT_SECONDS)
+
+    def hang():
+        try:
+            running.wait(PATIENCE)
+            for node in EAST:
+                pause(pid_of(c, node))
+        finally:
+            hung.set()
+
+    writers = [functools.partial(count, f'views{i}') for i in range(24)]
+    running, hung = threading.Barrier(len(writers) + 1), threading.Event()
+    together([*writers, hang])
 
 
 def a_lone_region_names_its_own_master(c):
+    wait_until_alone(c, [N4, N5, N6])
     for name in 'kvd-local', 'kvd-single':
         equal([master_of(c, node, name) for node in (N4, N5, N6)], [N4] * 3)
 
@@ -105,7 +129,7 @@ def main(kvctl, kvd):
                    '-c', *flags.split())
         return run_tests([increments_and_conditions_stay_in_the_region_of_their_client,
                           each_region_agrees_on_a_local_master_and_all_on_the_single_one,
-                          east_hangs,
+                          writes_in_flight_stall_their_connections_only_until_the_outage_is_known,
                           a_lone_region_names_its_own_master,
                           commands_that_only_read_have_the_level_of_their_bucket,
                           expired_values_leave_the_quota,

@@ -129,6 +129,20 @@ static bool needs_certain_replicas(const struct resp_engine *e, const struct msg
 	return has_regions && (request_is_local(m) || m->request.acks == ACKS_EACH);
 }
 
+/** True if M is a strong write at level `available` whose doubt cannot end, because the node knows that a key has no quorum. */
+static bool doubts_through_outage(const struct resp_request *r, const struct msg *m)
+{
+	struct resp_engine *e = r->engine;
+	if (!r->in_doubt || !r->available || r->is_weak || !resp_local_is_possible(e, r->bucket))
+		return false;
+
+	for (uint32_t i = 0; i < request_key_count(m); i++) {
+		if (!isolation_has_quorum(e->core, core_locate(e->core, request_key_at(m, i).key).partition))
+			return true;
+	}
+	return false;
+}
+
 static void send_attempt(struct resp_request *r)
 {
 	struct resp_engine *e = r->engine;
@@ -164,6 +178,11 @@ static void send_attempt(struct resp_request *r)
 		m.request.replies = REPLIES_ONE;
 	r->is_particular = r->is_weak && needs_certain_replicas(e, &m);
 	r->bucket = r->available && request_key_count(&m) > 0 ? request_key_at(&m, 0).bucket : 0;
+
+	/* This is the last attempt. The connection's later commands need no quorum, and must not wait for one. */
+	if (doubts_through_outage(r, &m))
+		r->deadline_us = MIN(r->deadline_us, now_us);
+
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
 	/* A doubt has to be resolved while the replicas remember the write. */
