@@ -51,7 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	for (struct script_message m, cut; script_message_parse(rest, &m) == SCRIPT_PARSED;) {
 		size_t used = SCRIPT_HEADER_SIZE + m.whole.size;
 		KV_ASSERT(used <= rest.size);
-		KV_ASSERT(m.kind >= SCRIPT_MSG_READY && m.kind <= SCRIPT_MSG_EXHAUSTED);
+		KV_ASSERT((m.kind >= SCRIPT_MSG_READY && m.kind <= SCRIPT_MSG_EXHAUSTED) ||
+			  m.kind == SCRIPT_MSG_GROWN);
 		KV_ASSERT(script_message_parse(slice_of(rest.data, used - 1), &cut) == SCRIPT_INCOMPLETE);
 		if (m.kind == SCRIPT_MSG_COMMAND)
 			check_command(&m);

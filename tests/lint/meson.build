@@ -16,7 +16,7 @@ lints = {
 }
 if is_variable('replication_lib')
   lints += {'lint_pure': [files('pure.py'), nm.full_path(), replication_lib, base_lib, collection_lib, resp_lib]}
-  lints += {'lint_port': [files('port.py'), root_path, nm.full_path(), resp_engine_lib, replication_lib, proto_lib, base_lib, collection_lib, resp_lib]}
+  lints += {'lint_port': [files('port.py'), root_path, nm.full_path(), resp_engine_lib, budget_lib, replication_lib, proto_lib, base_lib, collection_lib, resp_lib]}
 endif
 foreach name, args : lints
   test(name, python, args: args, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'})

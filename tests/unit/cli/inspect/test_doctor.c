@@ -297,7 +297,7 @@ static void rules_about_settings(void **state)
 	nodes[1].memory_bound_bytes = 512 << 20;
 	nodes[1].machine_memory_bytes = 256 << 20;
 	assert_found("memory.small", DOCTOR_WARNING, "n2",
-		     "the settings of n2 allow it 512 MiB of memory, but its machine or container has 256 MiB",
+		     "the settings of n2 allow it 512.0 MiB of memory, but its machine or container has 256.0 MiB",
 		     "limits.memory");
 	nodes[2].connections_max = 500;
 	nodes[2].open_files_max = 1024;
