@@ -226,7 +226,7 @@ bool rescues_are_done(const struct node_core *core)
 struct rescue *rescue_next(struct node_core *core)
 {
 	struct ilink *link = ilist_first(&core->rescues->waiting);
-	if (!link || core->rescues->running >= RESCUE_RUNNING_MAX)
+	if (!link)
 		return NULL;
 	struct rescue *r = container_of(link, struct rescue, link);
 	return core->now.mono_us < r->due_us ? NULL : r;

@@ -24,6 +24,7 @@
 #include "base/ilist.h"
 #include "replication/core/step.h"
 #include "replication/model/record.h"
+#include "replication/peers/window.h"
 
 struct node_core;
 struct slot;
@@ -51,6 +52,7 @@ struct rescues {
 	struct hmap entries;  /* private: one a key */
 	struct ilist waiting; /* private: the entries that no operation works on, oldest first */
 	uint32_t running;
+	struct window window; /* of those; for op/op_rescue.c */
 	uint64_t bytes;
 	bool loaded;
 	uint32_t *guards;     /* of each cell: writes with acks=1 in flight */
@@ -98,7 +100,7 @@ bool rescue_may_be_hidden(const struct node_core *core, uint32_t bucket, struct 
 /** True while a write of PARTITION at or below FLOOR is not finished, even if a later one is saved in its place. */
 bool rescue_blocks_move(const struct node_core *core, uint16_t partition, struct version floor);
 
-/** The saved write to finish next; NULL if none is due or RESCUE_RUNNING_MAX are being finished. */
+/** The saved write to finish next; NULL if none is due. */
 struct rescue *rescue_next(struct node_core *core);
 
 /** An operation works on R from now on. R stays valid until rescue_ended. */

@@ -4,6 +4,9 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/core/core.h"
+#include "replication/peers/detector.h"
+#include "replication/replica/replica_limits.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define STRONG(...)             ((struct msg_request){.level = LEVEL_STRONG, __VA_ARGS__})
@@ -183,6 +186,42 @@ static void nothing_is_rescued_from_a_healthy_cluster(void **state)
 	cluster_free(c);
 }
 
+static void a_distant_quorum_finishes_many_windows_of_rescues_in_a_round_trip(void **state)
+{
+	enum { COUNT = 40 * RESCUE_RUNNING_MAX };
+	const usec_t hop_us = 40 * USEC_PER_MSEC;
+	struct cluster *c = cluster_that_saves();
+	hlc_t early = clock_of(c, 0);
+	char key[16];
+	for (uint32_t i = 0; i < COUNT; i++) {
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(
+			call(c, 1, OP_OUTCOME, key, NULL, STRONG(BY_CLIENT(COUNT + 1 + i, clock_of(c, 1)))), KV_OK);
+	}
+
+	cut_off(c, 0);
+	for (uint32_t i = 0; i < COUNT; i++) {
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(call(c, 0, OP_PUT, key, "lone", EVENTUAL(BY_CLIENT(1 + i, early))), KV_OK);
+	}
+	assert_int_equal(stats_of(c, 0).rescues_pending, COUNT);
+
+	heal(c);
+	keep(c, ANY, ANY, ANY, FOR_BOTH);
+	for (node_id i = 1; i < 3; i++)
+		c->nodes[0].core->detector->peers[i].distance =
+			(struct distance){.least_us = {2 * hop_us, 2 * hop_us}, .samples = DISTANCE_SAMPLES};
+
+	/* The nearby window alone takes four hops for each RESCUE_RUNNING_MAX. */
+	uint32_t hops = 0;
+	for (; stats_of(c, 0).rescues_pending > 0 && hops < 1000; hops++) {
+		pass(c, hop_us);
+		release_kept(c);
+	}
+	assert_in_range(hops, 1, 2 * COUNT / RESCUE_RUNNING_MAX);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -196,6 +235,7 @@ int main(void)
 		cmocka_unit_test(a_rescued_write_does_not_replace_a_later_one),
 		cmocka_unit_test(a_strong_write_ends_above_the_clients_eventual_write),
 		cmocka_unit_test(nothing_is_rescued_from_a_healthy_cluster),
+		cmocka_unit_test(a_distant_quorum_finishes_many_windows_of_rescues_in_a_round_trip),
 	};
 	return test_run("rescue", tests);
 }
