@@ -124,6 +124,15 @@ static const char *name_who_misses(const struct survey *s, uint16_t node)
 	return NULL;
 }
 
+static const char *find_awaited_region(const struct survey *s, size_t i)
+{
+	for (size_t peer = 0; peer < s->node_count; peer++) {
+		if (survey_peer_counter(s, i, peer, "owes_region") != 0)
+			return survey_region(s, peer);
+	}
+	return NULL;
+}
+
 static void take_certificate(const struct kv_node_status *answer, struct doctor_node *n)
 {
 	uint64_t place = survey_counter(answer, "certificate_ending");
@@ -151,6 +160,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->version = answer->version;
 	n->seen_down_by = MAX(health->seen_down_by, health->unreached_by);
 	n->seen_down_by_one = name_who_misses(&c->second, c->second.nodes[i].index);
+	n->awaits_region = find_awaited_region(&c->second, i);
 	n->clock_known = survey_clock(&c->second, i, &n->clock_ms, &n->clock_error_ms);
 	n->clock_wait_ms = health->clock_wait_ms;
 	n->clock_offset_ms = survey_counter(answer, "clock_offset_ms");
@@ -362,6 +372,28 @@ static void fill_places(struct checkup *c)
 	}
 }
 
+/** The entry in c->nodes of the member at place I of the second look. */
+static const struct doctor_node *member_at(const struct checkup *c, size_t i)
+{
+	size_t before = 0;
+	for (size_t k = 0; k < i; k++)
+		before += survey_is_member(&c->second.nodes[k]);
+	return &c->nodes[before];
+}
+
+static void fill_one_ways(struct checkup *c)
+{
+	const struct survey *s = &c->second;
+	c->survey.one_ways = c->one_ways = xcalloc(s->node_count * s->node_count, sizeof *c->one_ways);
+	for (size_t from = 0; from < s->node_count; from++) {
+		for (size_t to = 0; survey_is_member(&s->nodes[from]) && to < s->node_count; to++) {
+			if (survey_is_member(&s->nodes[to]) && survey_peer_counter(s, from, to, "one_way") != 0)
+				c->one_ways[c->survey.one_way_count++] =
+					(struct doctor_one_way){member_at(c, from), member_at(c, to)};
+		}
+	}
+}
+
 static void fill_survey(struct checkup *c)
 {
 	const struct survey *s = &c->second;
@@ -384,6 +416,7 @@ static void fill_survey(struct checkup *c)
 	fill_moves(c);
 	fill_voters(c);
 	fill_places(c);
+	fill_one_ways(c);
 }
 
 /** Adds the name of bucket NUMBER, or else the number, to LIST unless it is there. CATALOG may be NULL. */
@@ -516,6 +549,7 @@ void checkup_release(struct checkup *c)
 	free(c->quotas);
 	free(c->zones);
 	free(c->regions);
+	free(c->one_ways);
 	free(c->asked);
 	free(c->health_nodes);
 	free(c->nodes);

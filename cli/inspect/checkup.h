@@ -27,6 +27,7 @@ struct checkup {
 	struct doctor_node *nodes;
 	struct doctor_zone *zones;
 	struct region_health *regions;
+	struct doctor_one_way *one_ways;
 	struct doctor_move *doctor_moves;
 	struct kv_catalog *buckets; /* NULL: not known */
 	struct doctor_quota *quotas;

@@ -59,6 +59,7 @@ struct doctor_node {
 	const char *version;
 	uint32_t seen_down_by;        /* nodes that answer us and cannot reach it */
 	const char *seen_down_by_one; /* one of them */
+	const char *awaits_region;    /* one that has yet to deliver what its region missed */
 
 	bool clock_known;
 	int64_t clock_ms;         /* its clock, less ours */
@@ -137,6 +138,11 @@ struct doctor_node {
 	uint64_t overloaded; /* requests refused since the first look */
 };
 
+/** The heartbeats of TO arrive at FROM, but those of FROM do not arrive at TO. */
+struct doctor_one_way {
+	const struct doctor_node *from, *to;
+};
+
 struct doctor_move {
 	uint16_t partition;
 	const char *node; /* the new replica */
@@ -163,6 +169,8 @@ struct doctor_survey {
 	size_t zone_count;
 	const struct region_health *regions;
 	size_t region_count;
+	const struct doctor_one_way *one_ways;
+	size_t one_way_count;
 	const struct doctor_move *moves;
 	size_t move_count;
 	uint32_t moves_waiting;

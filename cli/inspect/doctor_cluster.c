@@ -44,6 +44,8 @@ void check_voters(const struct doctor_survey *s, const struct rule *rule, struct
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	buf_printf(&f->what, "the cluster map has no quorum: %u of its %u voters can be reached", s->voters_up,
 		   s->voters);
+	if (doctor_advise_if_all_run(s, &f->next))
+		return;
 	buf_append_str(
 		&f->next,
 		"start the nodes that are down; if they are permanently lost, see kvctl help unsafe recover");

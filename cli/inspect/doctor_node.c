@@ -55,6 +55,16 @@ static void advise_on_setback(const struct doctor_survey *s, struct buf *next)
 		buf_append_str(next, ", or replace the node");
 }
 
+bool doctor_advise_if_all_run(const struct doctor_survey *s, struct buf *next)
+{
+	for (const struct doctor_node *n = s->nodes; n < s->nodes + s->node_count; n++) {
+		if (!n->answers && !n->out_of_reach)
+			return false;
+	}
+	buf_append_str(next, "all nodes are running; see the findings about their links, clocks and readiness");
+	return true;
+}
+
 void check_majority(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	if (s->without_majority == 0)
@@ -65,6 +75,8 @@ void check_majority(const struct doctor_survey *s, const struct rule *rule, stru
 		advise_on_setback(s, &f->next);
 		return;
 	}
+	if (doctor_advise_if_all_run(s, &f->next))
+		return;
 	buf_append_str(
 		&f->next,
 		"start the nodes that are down; if they are permanently lost, see kvctl help unsafe recover");
@@ -185,17 +197,47 @@ static bool missed_by_a_missed_one(const struct doctor_survey *s, const struct d
 	return false;
 }
 
+/** Returns how many nodes are known not to reach TO, and the first of them in *RET_FROM. */
+static uint32_t count_blocked(const struct doctor_survey *s, const struct doctor_node *to,
+			      const struct doctor_node **ret_from)
+{
+	uint32_t count = 0;
+	for (const struct doctor_one_way *link = s->one_ways; link < s->one_ways + s->one_way_count; link++) {
+		if (link->to == to && count++ == 0)
+			*ret_from = link->from;
+	}
+	return count;
+}
+
+/** How many nodes miss FROM only because its answers do not reach them. */
+static uint32_t count_unanswered(const struct doctor_survey *s, const struct doctor_node *from)
+{
+	uint32_t count = 0;
+	for (size_t i = 0; i < s->one_way_count; i++)
+		count += s->one_ways[i].from == from;
+	return count;
+}
+
 void check_links(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
-	EACH_ANSWERING(n, s)
-	{
-		if (n->seen_down_by == 0 || missed_by_a_missed_one(s, n))
+	for (const struct doctor_node *n = s->nodes; n < s->nodes + s->node_count; n++) {
+		const struct doctor_node *from = NULL;
+		uint32_t blocked = count_blocked(s, n, &from);
+		bool is_missed =
+			n->answers && n->seen_down_by > count_unanswered(s, n) && !missed_by_a_missed_one(s, n);
+		if (blocked == 0 && !is_missed)
 			continue;
+
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s responds to kvctl, but %u other node%s cannot reach it", n->name,
-			   n->seen_down_by, n->seen_down_by == 1 ? "" : "s");
+		uint32_t count = from ? blocked : n->seen_down_by;
+		buf_printf(&f->what, "%s %s, but %u other node%s cannot reach it", n->name,
+			   n->answers ? "responds to kvctl" : "is up", count, text_plural(count));
+
+		const char *origin = from ? from->name : n->seen_down_by_one;
 		buf_printf(&f->next, "check the network from %s to %s's peer address (kvctl node ls)",
-			   n->seen_down_by_one ? n->seen_down_by_one : "the other nodes", n->name);
+			   origin ? origin : "the other nodes", n->name);
+		if (from)
+			buf_append_str(&f->next, "; the opposite direction works, but a firewall must pass both");
 	}
 }
 

@@ -24,6 +24,9 @@ struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, co
 	for (const struct doctor_node *node = (s)->nodes, *end_ = node + (s)->node_count; node < end_; node++)     \
 		if (node->answers)
 
+/** True if every node is known to run. If a quorum is missing all the same, this appends where to look. */
+bool doctor_advise_if_all_run(const struct doctor_survey *s, struct buf *next);
+
 /* cli/inspect/doctor_node.c */
 doctor_check check_majority, check_down, check_crash_loop, check_reach, check_ready, check_links, check_foreign,
 	check_versions, check_clocks, check_cpu, check_link_speed, check_disk_speed, check_compactions,
@@ -38,7 +41,7 @@ doctor_check check_copies, check_voters, check_voters_zone, check_balance, check
 	check_load, check_archive, check_restore, check_standby, check_collections;
 
 /* cli/inspect/doctor_places.c */
-doctor_check check_local_quorums, check_region_loss, check_two_zones;
+doctor_check check_local_quorums, check_catching_up, check_region_layout, check_region_loss, check_two_zones;
 
 /* cli/inspect/doctor_limits.c */
 doctor_check check_room, check_compaction, check_quotas, check_capacities, check_client_certificate,

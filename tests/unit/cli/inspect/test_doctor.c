@@ -113,7 +113,7 @@ static void rules_about_nodes(void **state)
 	make_healthy();
 	survey.without_majority = 12;
 	assert_found("quorum.lost", DOCTOR_CRITICAL, "cluster", "12 of 64 partitions have no quorum",
-		     "unsafe recover");
+		     "all nodes are running");
 	nodes[1] = (struct doctor_node){
 		.name = "n2", .error = "UNAVAILABLE", .normal = true, .weight = 100, .partitions = 64};
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
@@ -482,6 +482,19 @@ static void the_worst_comes_first(void **state)
 	assert_int_equal(doctor_to_mend(&d), 2);
 }
 
+/** The findings of RULE, a line each. */
+static void assert_lines(const char *rule, const char *expected)
+{
+	CLEANUP(doctor_release) struct doctor d;
+	CLEANUP(buf_release) struct buf lines = BUF_INIT;
+	doctor_examine(&d, &survey);
+	for (struct doctor_finding *f = d.findings; f < d.findings + d.count; f++) {
+		if (strcmp(f->rule, rule) == 0)
+			buf_printf(&lines, "%s: %.40s\n", buf_cstr(&f->what), buf_cstr(&f->next));
+	}
+	assert_string_equal(buf_cstr(&lines), expected);
+}
+
 static void rules_about_voters(void **state)
 {
 	make_healthy();
@@ -489,7 +502,18 @@ static void rules_about_voters(void **state)
 	survey.voters_up = 2;
 	survey.lacks_voters = true;
 	assert_found("voters.lost", DOCTOR_CRITICAL, "cluster",
-		     "the cluster map has no quorum: 2 of its 5 voters can be reached", "unsafe recover");
+		     "the cluster map has no quorum: 2 of its 5 voters can be reached", "all nodes are running");
+
+	survey.voters = 3;
+	survey.voters_up = 1;
+	survey.lacks_voters = true;
+	nodes[0].answers = false;
+	assert_lines(
+		"voters.lost",
+		"the cluster map has no quorum: 1 of its 3 voters can be reached: start the nodes that are down; if they a\n");
+	survey.without_majority = 1;
+	assert_lines("quorum.lost",
+		     "1 of 64 partitions have no quorum: start the nodes that are down; if they a\n");
 }
 
 static void two_zones_that_share_the_quorums_are_explained(void **state)
@@ -501,6 +525,44 @@ static void two_zones_that_share_the_quorums_are_explained(void **state)
 		"zones.two", DOCTOR_NOTE, "cluster",
 		"zone \"east\" has the quorum of 32 partitions and zone \"west\" that of 32, so neither zone can be lost",
 		"third zone");
+}
+
+static void only_the_blocked_direction_of_a_link_is_named(void **state)
+{
+	make_healthy();
+	survey.one_ways = (const struct doctor_one_way[]){{&nodes[2], &nodes[0]}, {&nodes[2], &nodes[1]}};
+	survey.one_way_count = 2;
+	survey.without_majority = 64;
+	nodes[0].seen_down_by = 1;
+	nodes[1] = (struct doctor_node){.name = "n2", .out_of_reach = true, .client_address = "a:1", .error = ""};
+	nodes[2].seen_down_by = 2;
+	nodes[2].seen_down_by_one = "n1";
+	assert_lines(
+		"link.bad",
+		"n1 responds to kvctl, but 1 other node cannot reach it: check the network from n3 to n1's peer a\n"
+		"n2 is up, but 1 other node cannot reach it: check the network from n3 to n2's peer a\n");
+	assert_lines("quorum.lost",
+		     "64 of 64 partitions have no quorum: all nodes are running; see the findings \n");
+}
+
+static void regions_that_are_stale_or_look_mistyped_are_named(void **state)
+{
+	make_healthy();
+	survey.regions = (const struct region_health[]){{.name = slice_str("west"), .members = 2, .replicas = 1},
+							{.name = slice_str("West"), .members = 1, .replicas = 1}};
+	survey.region_count = 2;
+	nodes[0].region = nodes[1].region = slice_str("west");
+	nodes[0].awaits_region = nodes[1].awaits_region = "West";
+	assert_lines("region.catching_up",
+		     "region west is catching up with region West: wait, and see kvctl hint ls; a higher li\n");
+
+#define CLASH "region West differs from region west only in case: if they are one site, run kvctl region r\n"
+	assert_lines("region.layout",
+		     "region west has 2 nodes but one replica, so its local writes are on one disk: "
+		     "unless that is meant, look for a stray r\n" CLASH);
+	nodes[0].settings = &(struct kv_settings){
+		.count = 1, .settings = &(struct kv_setting){.name = "join.initial_regions", .value = "west=1"}};
+	assert_lines("region.layout", CLASH);
 }
 
 static void each_region_is_balanced_alone(void **state)
@@ -532,6 +594,8 @@ int main(void)
 		cmocka_unit_test(the_worst_comes_first),
 		cmocka_unit_test(rules_about_voters),
 		cmocka_unit_test(two_zones_that_share_the_quorums_are_explained),
+		cmocka_unit_test(only_the_blocked_direction_of_a_link_is_named),
+		cmocka_unit_test(regions_that_are_stale_or_look_mistyped_are_named),
 		cmocka_unit_test(each_region_is_balanced_alone),
 	};
 	return test_run("doctor", tests);
