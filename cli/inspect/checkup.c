@@ -149,6 +149,17 @@ static void take_certificate(const struct kv_node_status *answer, struct doctor_
 	n->certificate_ends = lifetime_s == 0 || certificate_is_ending(n->certificate_left_s, lifetime_s);
 }
 
+#define SLOW_START_TRIP_US (20 * USEC_PER_MSEC) /* a further round trip matters from this on */
+
+static bool has_distant_peer(const struct kv_node_status *answer)
+{
+	for (size_t i = 0; i < answer->peer_count; i++) {
+		if (answer->peers[i].state == KV_PEER_UP && answer->peers[i].round_trip_us >= SLOW_START_TRIP_US)
+			return true;
+	}
+	return false;
+}
+
 static void fill_status(const struct checkup *c, size_t i, const struct kv_node_status *before,
 			struct doctor_node *n)
 {
@@ -167,6 +178,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->disk_free_pct = myself ? myself->disk_free_pct : 0;
 	n->cpu_slow = health->cpu_slow;
 	n->link_slow = health->link_slow;
+	n->slow_start_hurts = survey_counter(answer, "tcp_slow_start") != 0 && has_distant_peer(answer);
 	n->disk_slow = health->disk_slow;
 	n->disk_low = health->disk_low;
 	n->disk_p99_us = myself ? myself->disk_p99_us : 0;
@@ -394,14 +406,38 @@ static void fill_one_ways(struct checkup *c)
 	}
 }
 
-static void fill_survey(struct checkup *c)
+/** Leaves N as it is if the map cannot be read. */
+static void fill_shards(struct ctl *ctl, const struct survey *s, size_t i, struct doctor_node *n)
+{
+	uint32_t shards = s->answers[i] ? s->answers[i]->shards : 0;
+	if (shards < 2 || shards > s->cluster.partitions)
+		return;
+
+	CLEANUP(free_ptr) uint32_t *counts = xcalloc(shards, sizeof *counts);
+	for (uint32_t p = 0; p < s->cluster.partitions; p++) {
+		struct kv_location at;
+		if (kv_locate_partition(ctl->client, p, &at, NULL) != KV_OK)
+			return;
+		for (uint32_t k = 0; k < at.node_count; k++)
+			counts[p % shards] += at.nodes[k] == s->nodes[i].index;
+	}
+
+	n->shards = shards;
+	n->shard_partitions_min = counts[0];
+	for (uint32_t shard = 1; shard < shards; shard++)
+		n->shard_partitions_min = MIN(n->shard_partitions_min, counts[shard]);
+}
+
+static void fill_survey(struct ctl *ctl, struct checkup *c)
 {
 	const struct survey *s = &c->second;
 	size_t count = 0;
 	c->nodes = xcalloc(s->node_count, sizeof *c->nodes);
 	for (size_t i = 0; i < s->node_count; i++) {
-		if (survey_is_member(&s->nodes[i]))
-			fill_node(c, i, &c->nodes[count++]);
+		if (!survey_is_member(&s->nodes[i]))
+			continue;
+		fill_node(c, i, &c->nodes[count]);
+		fill_shards(ctl, s, i, &c->nodes[count++]);
 	}
 	c->survey = (struct doctor_survey){
 		.nodes = c->nodes,
@@ -525,7 +561,7 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL, ctl_timeout_ms(ctl),
 			   &ret->buckets, NULL) != KV_OK)
 		ret->buckets = NULL;
-	fill_survey(ret);
+	fill_survey(ctl, ret);
 	find_quotas(ctl, ret);
 	find_lost_buckets(ctl, ret);
 	return KV_OK;

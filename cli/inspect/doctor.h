@@ -67,6 +67,7 @@ struct doctor_node {
 	uint64_t clock_wait_ms;   /* its clock went back: it takes no writes for this long */
 	uint64_t clock_offset_ms; /* clock.offset */
 
+	bool slow_start_hurts;    /* it has a distant peer, and its TCP restarts the slow start after a pause */
 	bool cpu_slow, link_slow; /* compared with the other nodes */
 
 	uint32_t disk_free_pct; /* 0: not known */
@@ -79,7 +80,8 @@ struct doctor_node {
 	uint64_t compaction_backlog; /* bytes */
 
 	uint32_t weight, partitions;
-	uint64_t data_bytes; /* of all its partitions; 0: not known */
+	uint32_t shards, shard_partitions_min; /* 0 shards: not known */
+	uint64_t data_bytes;                   /* of all its partitions; 0: not known */
 	uint32_t largest_partition;
 	uint64_t largest_records, largest_bytes;
 

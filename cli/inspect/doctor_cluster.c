@@ -8,6 +8,7 @@
 /* What the rules hold for too much. */
 enum {
 	UNBALANCED_PCT = 15,
+	SHARD_SHARE_MIN = 8, /* partitions; with fewer for each shard, the planner promises nothing */
 	LARGE_TIMES = 10,    /* the mean size of the node's other partitions */
 	LARGE_RECORDS = 500, /* with fewer, and below LARGE_BYTES, a few large values explain the size */
 	LARGE_BYTES = 256 * 1024 * 1024,
@@ -92,6 +93,29 @@ void check_balance(const struct doctor_survey *s, const struct rule *rule, struc
 		buf_append_str(
 			&f->next,
 			"see kvctl cluster plan; if the zones differ in size, add nodes to the smaller ones");
+	}
+}
+
+void check_shards(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (s->move_count > 0 || s->moves_waiting > 0)
+		return;
+
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->normal || n->shards == 0 || n->partitions < SHARD_SHARE_MIN * n->shards)
+			continue;
+		if (2 * n->shards * n->shard_partitions_min >= n->partitions)
+			continue;
+
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "one of the %u shards of %s has %u of its %u partitions", n->shards, n->name,
+			   n->shard_partitions_min, n->partitions);
+		buf_printf(
+			&f->next,
+			"if it has the disk space, run kvctl node weight %s %u, then kvctl cluster plan and commit; "
+			"when that is done, set the weight back to %u in the same way",
+			n->name, 2 * n->weight, n->weight);
 	}
 }
 

@@ -174,3 +174,19 @@ void check_two_zones(const struct doctor_survey *s, const struct rule *rule, str
 	buf_append_str(&f->next,
 		       "add a third zone; for two sites that each work alone, use regions (docs/guide/regions.md)");
 }
+
+void check_slow_start(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->slow_start_hurts)
+			continue;
+
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has distant peers, and its kernel restarts TCP's slow start after a pause",
+			   n->name);
+		buf_append_str(&f->next,
+			       "set net.ipv4.tcp_slow_start_after_idle to 0, and the other settings under "
+			       "\"Between regions\" in the guide for deployments");
+	}
+}

@@ -462,6 +462,8 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_connections_wanted", NUMBER(connections_wanted), METRIC_ONE,
 	      "Configured limits.connections; exceeds kvd_connections_max if the open file limit is "
 	      "too low"),
+	GAUGE("kvd_tcp_slow_start", NUMBER(tcp_slow_start), METRIC_ONE,
+	      "1 if TCP restarts its slow start after a pause, and the peer address is not loopback"),
 	GAUGE("kvd_open_files_max", NUMBER(open_files_max), METRIC_ONE, "Open file limit of the process"),
 	GAUGE("kvd_wall_clock_seconds", NUMBER(wall_clock_ms), METRIC_MS, "This node's system clock, as Unix time"),
 	GAUGE("kvd_clock_wait_seconds", NUMBER(clock_wait_ms), METRIC_MS,

@@ -6,8 +6,10 @@
 
 #include "base/clock.h"
 #include "proto/codec.h"
+#include "replication/cluster/form.h"
 #include "server/script/script_process.h"
 #include "server/shard/shard.h"
+#include "server/sys/files.h"
 #include "storage/rocks_savings.h"
 #include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
@@ -57,6 +59,17 @@ static void take_certificates(struct tls *tls, struct status_numbers *n)
 	}
 }
 
+/** A loopback link has no distance, whatever a proxy adds to it. */
+static bool restarts_slow_start(const struct server *server)
+{
+	if (form_is_loopback(slice_str(doors_advertised(server, HELLO_PEER))))
+		return false;
+
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	return files_read("/proc/sys/net/ipv4", "tcp_slow_start_after_idle", &text, NULL) == KV_OK &&
+	       buf_cstr(&text)[0] == '1';
+}
+
 static void fill_numbers(const struct server *server, struct status_numbers *n)
 {
 #define COPY_(name) n->name = stats_get(&server->stats.name);
@@ -83,6 +96,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->insecure = server->config->insecure && !config_is_encrypted(server->config);
 	usec_t foreign_us = stats_get(&server->stats.foreign_us);
 	n->foreign_cluster = foreign_us != 0 && clock_mono_us() < foreign_us + STATUS_FOREIGN_US;
+	n->tcp_slow_start = restarts_slow_start(server);
 	n->log_lines_dropped = log_queue_dropped();
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	if (server->tls)

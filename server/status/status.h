@@ -53,6 +53,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(crash_streak)     /* server/sys/crash_streak.h */                                                        \
 	X(restart_obstacle) /* health/restart.h */                                                                 \
 	X(foreign_cluster)  /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */            \
+	X(tcp_slow_start)   /* 0 or 1: its links between machines restart the slow start after a pause */          \
 	X(log_lines_dropped)                                                                                       \
 	X(wall_clock_ms)                                                                                           \
 	X(held_age_ms)       /* gauge: no held write is older */                                                   \

@@ -306,6 +306,25 @@ static void rules_about_settings(void **state)
 		     "ulimit -n");
 }
 
+static void rules_about_shards_and_long_links(void **state)
+{
+	make_healthy();
+	nodes[1].shards = 4;
+	nodes[1].shard_partitions_min = nodes[1].partitions / 8 + 1;
+	nodes[2].shards = nodes[2].partitions / 8 + 1; /* too few for each */
+	CLEANUP(doctor_release) struct doctor d;
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 0);
+
+	nodes[1].shard_partitions_min = 0;
+	assert_found("shards.unbalanced", DOCTOR_WARNING, "n2",
+		     "one of the 4 shards of n2 has 0 of its 64 partitions", "kvctl node weight n2 200");
+	nodes[0].slow_start_hurts = true;
+	assert_found("network.slow_start", DOCTOR_NOTE, "n1",
+		     "n1 has distant peers, and its kernel restarts TCP's slow start after a pause",
+		     "tcp_slow_start_after_idle");
+}
+
 static void rules_about_copies(void **state)
 {
 	make_healthy();
@@ -588,6 +607,7 @@ int main(void)
 		cmocka_unit_test(a_certificate_that_ends_is_told_in_time),
 		cmocka_unit_test(rules_about_settings),
 		cmocka_unit_test(settings_that_differ_by_accident_are_found),
+		cmocka_unit_test(rules_about_shards_and_long_links),
 		cmocka_unit_test(rules_about_copies),
 		cmocka_unit_test(a_partition_that_is_far_larger_is_named_once),
 		cmocka_unit_test(rules_about_changes_and_load),
