@@ -27,7 +27,8 @@ static bool has_room(const struct node_core *core)
 	if (all->running < RESCUE_RUNNING_MAX)
 		return true;
 
-	return all->running < MIN(window_count(core, &all->window, RESCUE_RUNNING_MAX), (uint64_t)core->config.ops_max / 5);
+	return all->running <
+	       MIN(window_count(core, &all->window, RESCUE_RUNNING_MAX), (uint64_t)core->config.ops_max / 5);
 }
 
 void op_rescue_tick(struct node_core *core)
