@@ -75,4 +75,16 @@ struct derived_condition derived_condition_of(const struct held_write *w, const 
 bool derived_conflicts(const struct derived_condition *c, const struct record *rec, const struct record *found,
 		       hlc_t purged);
 
+/**
+ * The landing of a derived write whose base no quorum had stores the time of that base as its result. The base may be an attempt that only
+ * the holder had accepted, and whose effect is now in the value. So no attempt up to the returned version can be proved dead. None if WRITE
+ * is no such landing.
+ */
+static inline struct version derived_foreign_base(const struct lineage *write)
+{
+	if (!request_id_is_none(write->rid) || write->result == 0 || write->result >= write->ver.hlc)
+		return VERSION_NONE;
+	return (struct version){.hlc = write->result, .id = UINT64_MAX};
+}
+
 #endif

@@ -118,6 +118,7 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 		ret->memory_floor = searched_up_to(k, f, &s, &found);
 	else
 		ret->memory_floor = forgotten_up_to(k, f);
+	ret->memory_floor = version_max(ret->memory_floor, found.foreign);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));
 }
 
@@ -137,7 +138,9 @@ static bool is_out(const struct key_state *k, const struct partition_floors *f, 
 	struct sought s = {.attempts = &rec->ver, .count = 1, .rid = rec->rid};
 	struct found found = {.out = carriers};
 	memories_find(&k->mem, &k->rec, &s, &found);
-	return version_less(acceptor_memory_floor(k, f), rec->ver) && found.count == 0 && !found.later;
+
+	struct version floor = version_max(acceptor_memory_floor(k, f), found.foreign);
+	return version_less(floor, rec->ver) && found.count == 0 && !found.later;
 }
 
 static void reject_attempt(const struct key_state *k, const struct partition_floors *f, const struct record *rec,

@@ -4,6 +4,7 @@
 #include "base/cover.h"
 #include "base/fetch.h"
 #include "base/mutant.h"
+#include "replication/model/derived.h"
 #include "replication/model/record.h"
 
 static void release_ring(struct memories *m)
@@ -197,11 +198,20 @@ static bool is_sought(const struct sought *s, struct version ver, struct request
 	return false;
 }
 
-static void note_later(const struct sought *s, struct request_id rid, struct found *found)
+/** Notes whether WRITE may hide something sought: as a later write of its lane, or as a landing that was derived from it. */
+static void note_hiding(const struct sought *s, const struct lineage *write, struct found *found)
 {
 	/* Nearly all are of other clients, and then the owners need not be worked out. */
-	if (rid.client == s->rid.client)
-		found->later |= request_id_is_later(rid, s->rid);
+	if (write->rid.client == s->rid.client)
+		found->later |= request_id_is_later(write->rid, s->rid);
+
+	if (request_id_is_none(write->rid))
+		found->foreign = version_max(found->foreign, derived_foreign_base(write));
+}
+
+static struct lineage write_of(const struct memory *copy)
+{
+	return (struct lineage){.ver = copy->ver, .rid = copy->rid, .result = copy->result};
 }
 
 static const struct lineage *walk_below(struct walk *w, const struct sought *s, struct version ver)
@@ -230,7 +240,7 @@ static void add_carrier(const struct sought *s, struct version copy, const struc
 static const struct lineage *find_in(const struct sought *s, const struct lineage *copy, struct walk *walk,
 				     struct found *found)
 {
-	note_later(s, copy->rid, found);
+	note_hiding(s, copy, found);
 	return is_sought(s, copy->ver, copy->rid) ? copy : walk_below(walk, s, copy->ver);
 }
 
@@ -238,7 +248,7 @@ static struct walk walk_start(const struct sought *s, const struct lineage *lin,
 			      struct found *found)
 {
 	for (uint32_t i = 0; i < count; i++)
-		note_later(s, lin[i].rid, found);
+		note_hiding(s, &lin[i], found);
 	return (struct walk){.lin = lin, .count = count};
 }
 
@@ -271,7 +281,7 @@ static const struct memory *descend(struct descent *d)
 /** True if RECORD is VER, or keeps it as an ancestor. */
 static bool names(const struct memory *record, struct version ver, struct lineage *ret)
 {
-	*ret = (struct lineage){.ver = record->ver, .rid = record->rid, .result = record->result};
+	*ret = write_of(record);
 	if (version_less(ver, record->rest))
 		return false;
 
@@ -290,7 +300,8 @@ static void search_beyond_gap(const struct memories *m, const struct record *rec
 		if (!names(record, floor, &ancestor))
 			continue;
 
-		note_later(s, record->rid, found);
+		const struct lineage own = write_of(record);
+		note_hiding(s, &own, found);
 		struct walk walk = walk_start(s, record->lin, record->lin_count, found);
 		const struct lineage *hit = find_in(s, &ancestor, &walk, found);
 		if (hit) {
@@ -302,18 +313,24 @@ static void search_beyond_gap(const struct memories *m, const struct record *rec
 	}
 }
 
+/** A search proves nothing about the time before a foreign base. */
+static struct version searched_of(const struct found *found)
+{
+	return version_is_none(found->searched) ? VERSION_NONE : version_max(found->searched, found->foreign);
+}
+
 /** A weak copy is never named as a carrier, but its ancestors can still show that it is none. Returns `searched`. */
 static struct version search_below_weak(const struct memories *m, const struct record *rec, const struct sought *s)
 {
 	struct carrier carriers[CARRIERS_MAX];
 	struct found found = {.out = carriers};
-	const struct lineage own = {.ver = rec->ver, .rid = rec->rid};
+	const struct lineage own = {.ver = rec->ver, .rid = rec->rid, .result = rec->result};
 	struct walk walk = walk_start(s, rec->lin, rec->lin_count, &found);
 	if (!find_in(s, &own, &walk, &found))
 		search_beyond_gap(m, rec, s, rec->lin_floor, &found);
 
 	/* A later write of the lane may have replaced the attempt in a lineage. */
-	return found.later ? VERSION_NONE : found.searched;
+	return found.later ? VERSION_NONE : searched_of(&found);
 }
 
 void memories_find(const struct memories *m, const struct record *rec, const struct sought *s, struct found *found)
@@ -331,7 +348,7 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 	}
 	for (uint32_t i = m->count; i > 0; i--) {
 		const struct memory *copy = memories_at(m, i - 1);
-		struct lineage own = {.ver = copy->ver, .rid = copy->rid, .result = copy->result};
+		struct lineage own = write_of(copy);
 		if (!copy->chained)
 			walk = walk_start(s, copy->lin, copy->lin_count, found);
 		const struct lineage *hit = find_in(s, &own, &walk, found);
@@ -354,6 +371,7 @@ void memories_find(const struct memories *m, const struct record *rec, const str
 		search_beyond_gap(m, rec, s, floor, found);
 	else if (rec->weak && s->search && !version_is_none(floor))
 		found->searched = search_below_weak(m, rec, s);
+	found->searched = searched_of(found);
 }
 
 /** True if FOUND names COPY with an attempt of at most the version UP_TO. */
@@ -373,23 +391,24 @@ static bool carries(const struct found *found, struct version copy, struct versi
 static struct version bridge_gap(struct descent d, const struct sought *s, const struct found *carriers,
 				 struct version floor)
 {
+	struct found found = {0};
 	while (!version_is_none(floor) && !memories_have(d.of, floor)) {
 		const struct memory *record = descend(&d);
 		if (!record || version_less(record->ver, floor))
-			return floor;
+			return version_max(floor, found.foreign);
 
 		struct lineage ancestor;
 		if (!names(record, floor, &ancestor))
 			continue;
 
-		struct found found = {0};
-		note_later(s, record->rid, &found);
+		const struct lineage own = write_of(record);
+		note_hiding(s, &own, &found);
 		struct walk walk = walk_start(s, record->lin, record->lin_count, &found);
 		if (find_in(s, &ancestor, &walk, &found) || found.later)
-			return floor;
+			return version_max(floor, found.foreign);
 		floor = record->whole ? VERSION_NONE : record->rest;
 	}
-	return carries(carriers, floor, floor) ? floor : VERSION_NONE;
+	return version_max(carries(carriers, floor, floor) ? floor : VERSION_NONE, found.foreign);
 }
 
 struct version memories_gap(const struct memories *m, const struct record *rec, const struct sought *s,

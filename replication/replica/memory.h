@@ -60,6 +60,7 @@ struct found {
 	struct carrier *out; /* room for CARRIERS_MAX */
 	struct version
 		searched; /* with search: no ancestor of the present record above it is sought; none: not known */
+	struct version foreign; /* the highest derived_foreign_base that was met: nothing up to it is ruled out */
 };
 
 void memories_release(struct memories *m);

@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "base/mutant.h"
+#include "replication/model/derived.h"
 #include "replication/replica/slot.h"
 
 enum { KNOWN_MAX = ATTEMPTS_MAX + 1 + LIN_MAX + ROW_MAX * CARRIERS_MAX };
@@ -232,18 +233,7 @@ static bool client_has_moved_on(const struct op *op, const struct record *m)
 	return false;
 }
 
-void fate_note_foreign_base(struct record *landing, struct version base)
-{
-	KV_ASSERT(request_id_is_none(landing->rid) && landing->result == 0);
-	landing->result = base.hlc;
-}
-
-static bool has_foreign_base(const struct lineage *write, hlc_t since)
-{
-	return request_id_is_none(write->rid) && write->result >= since && write->result < write->ver.hlc;
-}
-
-/** True if a landing among M and its ancestors may have been derived from an attempt of OP. */
+/** True if a landing in M's lineage may have been derived from an attempt of OP. The replicas' floors cover earlier landings. */
 static bool may_have_landed(const struct op *op, const struct record *m)
 {
 	bool has_past = op->retry || op->paxos.attempt_count > 0;
@@ -252,10 +242,11 @@ static bool may_have_landed(const struct op *op, const struct record *m)
 		return false;
 
 	for (uint32_t i = 0; i < m->lin_count; i++) {
-		if (has_foreign_base(&m->lin[i], since))
+		if (derived_foreign_base(&m->lin[i]).hlc >= since)
 			return true;
 	}
-	return has_foreign_base(&(struct lineage){.ver = m->ver, .rid = m->rid, .result = m->result}, since);
+	return derived_foreign_base(&(struct lineage){.ver = m->ver, .rid = m->rid, .result = m->result}).hlc >=
+	       since;
 }
 
 /** For this operation, M's lineage reaches as far back as a replica has searched M's ancestors in vain. */

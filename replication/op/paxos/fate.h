@@ -34,10 +34,4 @@ struct fate_of fate_judge(const struct op *op, const struct record *m);
 struct fate_of fate_judge_unasked(const struct node_core *core, struct op *op, const struct record *m,
 				  uint32_t dead);
 
-/**
- * LANDING stores a derived write (model/derived.h) whose BASE is no ancestor. That may be an attempt which only the holder had accepted,
- * and whose effect is now in the value. So the record keeps the time of BASE, and no request from before then is found dead.
- */
-void fate_note_foreign_base(struct record *landing, struct version base);
-
 #endif

@@ -5,7 +5,6 @@
 #include "replication/core/actions.h"
 #include "replication/model/derived.h"
 #include "replication/model/merge.h"
-#include "replication/op/paxos/fate.h"
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
@@ -225,10 +224,12 @@ static void fill_latest(struct node_core *core, struct op *op, const struct reco
 			life_keep_intact(r);
 	}
 
-	/* Its holder has read a copy that this quorum lacks. */
+	/* Its holder has read a copy that this quorum lacks (derived_foreign_base). */
 	const struct derived_condition c = condition_of(latest);
-	if (c.has_base && !version_is_of_request(c.base) && version_less(m->org, c.base))
-		fate_note_foreign_base(r, c.base);
+	if (c.has_base && !version_is_of_request(c.base) && version_less(m->org, c.base)) {
+		KV_ASSERT(request_id_is_none(r->rid) && r->result == 0);
+		r->result = c.base.hlc;
+	}
 
 	core_lend_value(core, accept, latest->write.value);
 	latest->paxos.attempt_open = true;

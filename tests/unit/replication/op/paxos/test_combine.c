@@ -4,6 +4,8 @@
  */
 #include "tests/support/test.h"
 
+#include "base/hash.h"
+#include "proto/request_flags.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/peers/peers_limits.h"
 #include "replication/replica/memory.h"
@@ -279,6 +281,57 @@ static void a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it(void 
 	}
 }
 
+/** Only node 0 accepts an increment. It then holds a write that it has derived from the sum, and that lands without node 0's replica. */
+static void land_on_lone_attempt(struct cluster *c)
+{
+	drop(c, 0, ANY, OP_ACCEPT, FOR_REQUESTS);
+	release_kept(c);
+	const struct version base = on_disk(c, 0, "k").org;
+	crash(c, 0);
+	heal(c);
+	pass(c, USEC_PER_SEC);
+
+	struct msg landing = {.opcode = OP_PUT, .id = 1, .epoch = c->map.epoch};
+	landing.request = (struct msg_request){.key = slice_str("k"),
+					       .value = slice_str("1000"),
+					       .value_hash = hash64(slice_str("1000")),
+					       .level = LEVEL_EVENTUAL,
+					       .acks = ACKS_ANY,
+					       .rid = {.client = 99, .seq = 1},
+					       .t0 = base.hlc + 1,
+					       .has_expected = true,
+					       .expected = base,
+					       .forwarded = true};
+	request_set_was_held(&landing.request, true);
+	tell(c, 0, 1, &landing);
+	run(c);
+	assert_reads(c, 1, "k", "1000");
+}
+
+static void a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write(void **state)
+{
+	for (int is_overwritten = 0; is_overwritten <= 1; is_overwritten++) {
+		struct cluster *c = cluster_at(FEATURE_AVAILABLE);
+		hlc_t t0 = queue_adds(c, 1);
+		land_on_lone_attempt(c);
+
+		for (uint32_t i = 1; i <= (is_overwritten ? 0 : 2 * LIN_MAX); i++)
+			ask(c, 1, OP_ADD, "k", NULL, add_of(clock_of(c, 1), i));
+		if (is_overwritten)
+			ask(c, 1, OP_PUT, "k", "1256", (struct msg_request){.level = LEVEL_STRONG});
+		pass(c, 5 * TICK_US);
+
+		ask(c, 1, OP_ADD, "k", NULL, retry_of(t0, 0));
+		pass(c, 6 * USEC_PER_SEC);
+		assert_true(c->result.in_doubt);
+		assert_reads(c, 1, "k", "1256");
+
+		/* A request that began after the base is not affected. */
+		assert_int_equal(call(c, 1, OP_ADD, "k", NULL, retry_of(t0 + hlc_from_ms(500), 300)), KV_OK);
+		cluster_free(c);
+	}
+}
+
 /** The replica missed what lies between versions 20 and 40, and the lineage of 40 does not tell. */
 static void a_search_ends_at_a_gap_between_copies(void **state)
 {
@@ -445,6 +498,7 @@ int main(void)
 		cmocka_unit_test(a_lost_ballot_leaves_a_gap_only_below_an_unknown_base),
 		cmocka_unit_test(refused_ancestors_close_a_gap_unless_one_is_sought),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
+		cmocka_unit_test(a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
