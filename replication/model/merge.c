@@ -443,6 +443,7 @@ enum expiry_fate {
 	EXPIRY_THEIRS,
 	EXPIRY_OURS,
 	EXPIRY_FURTHEST, /* both sides have chosen one */
+	EXPIRY_PRESUMED, /* theirs stays, and they have probably chosen it */
 	EXPIRY_LOSES,    /* theirs stays, although they may not have chosen it */
 };
 
@@ -468,17 +469,12 @@ static enum expiry_fate fate_of_put_expiry(const struct merging *m)
 	return EXPIRY_OURS;
 }
 
-/** True if their value lacks a TTL because they have sent PERSIST, and not because it was written without one. */
+/** True if their last write was a touch that the holder has not seen, and so a PERSIST. */
 static bool has_persisted(const struct merging *m)
 {
 	const struct record *theirs = m->theirs;
 	KV_ASSERT(theirs->has_value && theirs->expires_ms == 0);
 
-	/* The same value had a TTL. */
-	if (continues_what_was_read(m) && m->ours->read_expires_ms != 0)
-		return true;
-
-	/* Their last write was a touch that the holder has not seen. */
 	return life_is_intact(theirs) && theirs->org.hlc > MAX(life_set_at(&theirs->life), m->ours->base.hlc);
 }
 
@@ -524,11 +520,19 @@ static enum expiry_fate fate_of_expiry(const struct merging *m, enum value_fate 
 	if (ours->rec.expires_ms == 0)
 		return EXPIRY_OURS;
 
+	/* The holder has read a ballot that only it had accepted, and that is later than any choice of theirs. */
+	if (!version_is_of_request(ours->base) && m->written_at < ours->base.hlc)
+		return EXPIRY_OURS;
+
 	/* They have chosen one too. */
 	if (theirs->expires_ms != 0 && !has_expiry_that_was_read(m))
 		return EXPIRY_FURTHEST;
 	if (theirs->expires_ms == 0 && has_persisted(m))
 		return EXPIRY_FURTHEST;
+
+	/* The TTL that the holder has read is gone. They have either sent PERSIST, or never had that TTL. */
+	if (theirs->expires_ms == 0 && ours->read_expires_ms != 0 && continues_what_was_read(m))
+		return EXPIRY_PRESUMED;
 
 	/* A write without details does not say whether the value had a TTL, so they may have sent PERSIST. */
 	if (!ours->detailed && ours->read == HELD_READ_VALUE)
@@ -556,6 +560,7 @@ static uint64_t expiry_by(const struct merging *m, enum expiry_fate fate)
 	case EXPIRY_OURS:
 		return ours_ms;
 	case EXPIRY_THEIRS:
+	case EXPIRY_PRESUMED:
 	case EXPIRY_LOSES:
 		return theirs_ms;
 	case EXPIRY_FURTHEST:
@@ -592,6 +597,7 @@ static void store_merged(const struct merging *m, enum value_fate value, struct 
 		v.expires_ms = expiry_by(m, fate);
 		if (fate == EXPIRY_LOSES)
 			m->verdict->lost = true;
+		m->verdict->may_miss_ttl = fate == EXPIRY_PRESUMED;
 	}
 
 	/* One of their later writes may have been a PERSIST. */

@@ -41,6 +41,9 @@ struct merge {
 	/* It has removed a field or added a TTL, which a later write may have opposed. What was found is a conflict, but no loser. */
 	bool may_undo_later;
 
+	/* Its TTL has yielded to a PERSIST that they may never have sent. The write is a conflict, but no loser. */
+	bool may_miss_ttl;
+
 	/* Private. */
 	struct held_replay cleared, replay;
 	struct buf marks;

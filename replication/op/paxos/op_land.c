@@ -301,6 +301,14 @@ static void keep_found(struct node_core *core, const struct op *op, const struct
 		ledger_add_late(core, &key, m, &merge->rec, LEDGER_OVERWRITTEN);
 }
 
+/** Gives the ledger HELD, whose TTL has not applied to M. M lives on, so the entry must not end with that TTL. */
+static void keep_missed_ttl(struct node_core *core, const struct op *op, const struct record *m, struct record held)
+{
+	const struct disk_key key = key_of(op);
+	held.expires_ms = 0;
+	ledger_add_late(core, &key, &held, m, LEDGER_BASE_CHANGED);
+}
+
 static void evaluate_merging(struct node_core *core, struct op *op, const struct record *m)
 {
 	CLEANUP(merge_release) struct merge merge = {0};
@@ -319,6 +327,8 @@ static void evaluate_merging(struct node_core *core, struct op *op, const struct
 		update_again(core, op); /* this node's clock has not reached the write yet */
 	} else {
 		keep_found(core, op, m, &merge);
+		if (merge.may_miss_ttl)
+			keep_missed_ttl(core, op, m, w.rec);
 		op->any.merged = &merge.rec;
 		update_accept(core, op, m, ACCEPT_LANDING, NULL);
 	}

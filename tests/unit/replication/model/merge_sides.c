@@ -156,17 +156,22 @@ bool sides_play(struct sides *s, enum side side, const struct command *c)
 void sides_play_history(struct sides *s, const char *history)
 {
 	CLEANUP(free_ptr) char *text = xstrdup(history);
+	struct blob *before = NULL;
 	for (char *rest = text, *word; (word = strsep(&rest, " "));) {
 		if (*word == '|') {
 			replace(&s->copy, blob_ref(s->stored[QUORUM]));
+			if (word[1] == '|')
+				replace(&s->stored[QUORUM], blob_ref(before));
 		} else if (*word == '@') {
 			s->now_ms = strtoull(word + 1, NULL, 10);
 		} else {
 			size_t side = strspn(word, "!");
 			const struct command c = command_parse(word + side);
+			replace(&before, blob_ref(s->stored[QUORUM]));
 			sides_play(s, (enum side)side, &c);
 		}
 	}
+	blob_unref(before);
 }
 
 /* ---- Landing ---- */
@@ -190,6 +195,8 @@ unsigned sides_land(struct sides *s, enum side holder)
 			verdict |= ENDS_LATER;
 		else if (merge.may_undo_later)
 			verdict |= MAY_UNDO_LATER;
+		if (merge.may_miss_ttl)
+			verdict |= MAY_MISS_TTL;
 		if (!merge.repeats)
 			replace(&s->stored[QUORUM], record_encode(&merge.rec));
 	}

@@ -3,7 +3,8 @@
  * One key on the sides of an outage, played by the real functions and stored in the real formats.
  *
  * A history is a list of commands, one millisecond apart. The holders' copy is the key as it was at "|". After that, a command with "!"
- * is held, one with "!!" is held by a second holder, and the others go to the quorum.
+ * is held, one with "!!" is held by a second holder, and the others go to the quorum. "||" is like "|", but the
+ * command before it has ended in doubt, and only the holders' copy has it.
  *
  *   =v  SET       ?v  SET NX     ^v  SET XX     >v  APPEND     -  DEL       +n  INCRBY     ~  EXPIRE or PERSIST
  *   f:v HSET      f+n HINCRBY    f-  HDEL       m*  SADD       m# SREM
@@ -42,6 +43,7 @@ enum verdict {
 	ENDS_LATER = 1 << 1,
 	MAY_UNDO_LATER = 1 << 2,
 	LOST_AND_EXPIRED = 1 << 3, /* so the ledger does not have it */
+	MAY_MISS_TTL = 1 << 4,
 };
 
 struct command command_parse(const char *word);

@@ -118,6 +118,14 @@ static const struct decision table[] = {
 	{"a* ~/2000 | b* !~/6000 !a#", "b/6000", MERGED},
 	{"a* ~/100 | !b* !~/6000 @200 c*", "b c/6000", LOST | MAY_UNDO_LATER},
 	{"| !+1 !~/100 +1 ~/5000", "2/5000", MERGED},
+	{"a:1 ~/5000 | !~/6000 ~", "a:1", MAY_MISS_TTL},
+	/* The repeat of an EXPIRE that ended in doubt */
+	{"=a ~/5000 || !~/5001", "a/5001", MERGED},
+	{"a:1 ~/5000 || !~/5001", "a:1/5001", MERGED},
+	{"=a ~/100 || !~/101", "", MERGED},
+	{"=a/9000 ~/5000 || !~/5001", "a/5001", MERGED},
+	{"a:1 ~/5000 || !~/5001 b:2", "a:1 b:2", MAY_MISS_TTL},
+	{"=1 ~/5000 || +1 !~/5001", "2", MAY_MISS_TTL},
 	/* Anything else */
 	{"| !?mine/5000", "mine/5000", MERGED},
 	{"| ?theirs/5000 !?mine/6000", "theirs/5000", LOST},
