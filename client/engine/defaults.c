@@ -215,6 +215,22 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 	return DEFAULTS_RESEND;
 }
 
+static void remember_bucket(struct defaults_cache *cache, const struct catalog_change *item)
+{
+	if (item->kind == CATALOG_BUCKET_CREATE)
+		remember(cache, item->number, defaults_pack(&item->policy));
+}
+
+void defaults_overhear(const struct request *r, const struct msg *reply)
+{
+	struct defaults_cache *cache = &r->engine->defaults;
+	if (r->msg.opcode == OP_CATALOG_CHANGE)
+		remember_bucket(cache, &r->msg.catalog_change.change);
+
+	for (uint32_t i = 0; reply->opcode == OP_CATALOG_LIST && i < reply->catalog_list.count; i++)
+		remember_bucket(cache, &reply->catalog_list.items[i]);
+}
+
 static uint64_t bucket_bit(const struct request *r) { return UINT64_C(1) << hash_u64(r->msg.request.bucket) % 64; }
 
 void defaults_confirm(const struct request *r)

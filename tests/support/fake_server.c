@@ -339,6 +339,18 @@ static void serve_change(struct fake_server *f, struct fake_conn *c, const struc
 	KV_ASSERT(codec_encode(&reply, &c->out) == KV_OK);
 }
 
+/* Only a lookup by name finds a bucket, and only once there is a policy. */
+static void append_buckets(const struct fake_server *f, const struct msg *m, struct msg reply, struct buf *out)
+{
+	const struct catalog_change bucket = {.kind = CATALOG_BUCKET_CREATE,
+					      .name = m->catalog_list.name,
+					      .number = 1,
+					      .policy = defaults_unpack(f->defaults)};
+	if (f->defaults && bucket.name.size > 0)
+		reply.catalog_list = (struct msg_catalog_list){.count = 1, .items = &bucket};
+	KV_ASSERT(codec_encode(&reply, out) == KV_OK);
+}
+
 static bool serve(struct fake_server *f, struct fake_conn *c, const struct msg *m)
 {
 	struct msg reply = {.opcode = m->opcode, .reply = true, .id = m->id, .epoch = f->epoch};
@@ -357,8 +369,10 @@ static bool serve(struct fake_server *f, struct fake_conn *c, const struct msg *
 	case OP_STATUS:
 		append_status(f, c, m, &c->out);
 		return true;
+	case OP_CATALOG_LIST:
+		append_buckets(f, m, reply, &c->out);
+		return true;
 	case OP_PING:
-	case OP_CATALOG_LIST: /* no bucket has a name */
 		KV_ASSERT(codec_encode(&reply, &c->out) == KV_OK);
 		return true;
 	case OP_BACKUP: /* there are none */

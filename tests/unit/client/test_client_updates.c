@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include <kv/admin.h>
+#include <kv/catalog.h>
 #include <kv/types.h>
 #include <kv/update.h>
 #include <pthread.h>
@@ -568,6 +569,20 @@ static void an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt(void *
 	}
 }
 
+static void the_first_write_after_a_lookup_has_the_level_of_its_bucket(void **state)
+{
+	struct bed b = bed_make(3, "20000");
+	struct kv_options o = defaults;
+	fake_set_policy(b.f, (struct bucket_policy){.strong_writes = true});
+	assert_int_equal(kv_bucket_find(b.client, "orders", 0, &o.bucket, &b.err), KV_OK);
+
+	for (uint32_t node = 0; node < 2; node++)
+		fake_script(b.f, node, (struct fake_step){.action = FAKE_DROP, .count = 1});
+	assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
+	assert_int_equal(fake_request(b.f, 0).level, LEVEL_STRONG);
+	bed_free(&b);
+}
+
 static void a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed(void **state)
 {
 	for (int by_caller = 0; by_caller < 2; by_caller++) {
@@ -725,6 +740,7 @@ int main(void)
 		cmocka_unit_test(every_update_has_a_form_that_does_not_wait),
 		cmocka_unit_test(a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write),
 		cmocka_unit_test(an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt),
+		cmocka_unit_test(the_first_write_after_a_lookup_has_the_level_of_its_bucket),
 		cmocka_unit_test(a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed),
 		cmocka_unit_test(a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket),
 		cmocka_unit_test(an_eventual_write_is_never_repeated_as_a_strong_one),
