@@ -34,14 +34,10 @@ static bool is_local_failure(enum kv_status status)
 
 bool retry_answer(enum retry_safety safety, enum kv_status status, bool in_doubt)
 {
-	if (safety == RETRY_READ || safety == RETRY_FOUND)
-		return is_passing_refusal(status) || is_local_failure(status);
+	if (safety == RETRY_ONCE)
+		return !in_doubt && is_passing_refusal(status);
 
-	/* Its coordinator has left the replica set. Other eventual writes in doubt have lacked replicas, as their repeats would. */
-	if (safety == RETRY_SAME && status == KV_IN_DOUBT)
-		return true;
-
-	return !in_doubt && is_passing_refusal(status);
+	return is_passing_refusal(status) || is_local_failure(status);
 }
 
 usec_t retry_pause_us(struct rng *rng, uint32_t try, uint32_t at_least_ms)

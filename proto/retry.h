@@ -6,11 +6,11 @@
  *   not sent (no connection)                         yes     yes               yes               yes
  *   sent, connection lost or no answer               yes     yes, same write   yes, same write   no: in doubt
  *   refused, nothing changed (see retry_answer)      yes     yes               yes               yes
- *   answered in doubt, or a failure of that node     yes     no                yes, same write   no
+ *   answered in doubt, or a failure of that node     yes     yes, same write   yes, same write   no
  *   anything else                                    no      no                no                no
  *
- * A strong write is looked up by its id before it is carried out a second time, so another node may settle what one left in
- * doubt. For an eventual one that would be the same replicas again.
+ * A strong write is looked up by its id before it is carried out a second time, and an eventual one has the same version each time.
+ * So another node may settle what one left in doubt.
  */
 #ifndef KV_PROTO_RETRY_H
 #define KV_PROTO_RETRY_H

@@ -113,9 +113,7 @@ static bool may_retry(struct request *r, const struct answer *a)
 	if (budgeted)
 		request_spend_budget(e);
 	r->tries++;
-	/* Another node can hold what this one has left in doubt. */
-	enum retry_safety safety = request_may_be_held(r) && r->safety == RETRY_SAME ? RETRY_FOUND : r->safety;
-	return r->tries < r->tries_max && retry_answer(safety, status_of_try(r, a), a->in_doubt) &&
+	return r->tries < r->tries_max && retry_answer(r->safety, status_of_try(r, a), a->in_doubt) &&
 	       (!budgeted || retry_budget_allows(&e->budget));
 }
 

@@ -76,9 +76,15 @@ static bool may_repeat(const struct op *op, const struct msg_request *r)
 {
 	if (op->class != &op_forward_class)
 		return false;
-	return op->opcode == OP_GET ||
-	       (opcode_has(op->opcode, IS_WRITE) && op->level == LEVEL_STRONG && r->t0 != 0 &&
-		!request_id_is_none(r->rid) && write_is_recoverable(&op->write));
+	if (op->opcode == OP_GET)
+		return true;
+
+	/* Its holder decides when to try again. */
+	if (r->acks == ACKS_ANY || op->opcode == OP_LAND)
+		return false;
+
+	return opcode_has(op->opcode, IS_WRITE) && r->t0 != 0 && !request_id_is_none(r->rid) &&
+	       write_is_recoverable(&op->write);
 }
 
 void op_forward_start(struct node_core *core, struct op *op, const struct msg *m)
@@ -129,8 +135,15 @@ static void forward_on_answer(struct node_core *core, struct op *op, uint32_t po
 	struct msg *reply = op_result(core, op, m->result.status);
 	reply->result = m->result;
 	op->relayed = true;
-	if (op->class == &op_forward_class && op->paxos.attempt_open) /* the first replica may have applied it */
+
+	bool is_repeat = op->class == &op_forward_class && op->paxos.attempt_open;
+	if (is_repeat) /* the first replica may have applied it */
 		reply->result.in_doubt |= status_class(m->result.status) != STATUS_DONE;
+
+	/* Libraries up to 0.10.0 repeat an eventual write in doubt only after this status. */
+	if (is_repeat && op->level != LEVEL_STRONG && status_class(m->result.status) == STATUS_RETRY)
+		reply->result.status = KV_IN_DOUBT;
+
 	op_answer(core, op, reply);
 	op_free(core, op);
 }

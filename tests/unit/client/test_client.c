@@ -278,18 +278,18 @@ static void a_refusal_is_not_retried_in_the_last_moment(void **state)
 	bed_free(&b);
 }
 
-static void final_answers_and_doubt_of_eventual_writes_are_not_retried(void **state)
+static void an_eventual_write_is_retried_in_doubt_but_not_after_a_final_answer(void **state)
 {
 	struct bed b = bed_make(3, "20000");
 	bed_script_status(&b, "w", KV_DENIED, false, 1);
 	assert_int_equal(put(&b, KV_LEVEL_EVENTUAL, "w", "v"), KV_DENIED);
 	bed_script_status(&b, "w", KV_UNAVAILABLE, true, 1);
-	assert_int_equal(put(&b, KV_LEVEL_EVENTUAL, "w", "v"), KV_IN_DOUBT);
-	assert_true(b.err.in_doubt);
+	assert_int_equal(put(&b, KV_LEVEL_EVENTUAL, "w", "v"), KV_OK);
+	assert_true(fake_request(b.f, 2).t0 == fake_request(b.f, 1).t0 && fake_request(b.f, 2).attempt > 0);
 	bed_script_status(&b, "w", (enum kv_status)77, false, 1);
 	assert_int_equal(put(&b, KV_LEVEL_EVENTUAL, "w", "v"), 77);
 	assert_true(b.err.in_doubt);
-	assert_int_equal(fake_request_count(b.f), 3);
+	assert_int_equal(fake_request_count(b.f), 4);
 	bed_free(&b);
 }
 
@@ -857,7 +857,7 @@ int main(void)
 		cmocka_unit_test(a_refusal_that_stays_is_told_after_the_last_attempt),
 		cmocka_unit_test(a_node_that_asks_for_more_time_than_there_is_ends_the_request),
 		cmocka_unit_test(a_refusal_is_not_retried_in_the_last_moment),
-		cmocka_unit_test(final_answers_and_doubt_of_eventual_writes_are_not_retried),
+		cmocka_unit_test(an_eventual_write_is_retried_in_doubt_but_not_after_a_final_answer),
 		cmocka_unit_test(another_node_settles_a_strong_write_that_one_left_in_doubt),
 		cmocka_unit_test(contention_is_tried_at_the_same_node_until_the_deadline),
 		cmocka_unit_test(doubt_of_an_earlier_attempt_stays),

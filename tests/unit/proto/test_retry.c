@@ -14,17 +14,18 @@ static void refusals_that_changed_nothing_may_be_repeated_by_anyone(void **state
 	}
 }
 
-static void a_write_in_doubt_is_not_repeated(void **state)
+static void a_write_without_an_id_is_not_repeated_in_doubt(void **state)
 {
 	assert_false(retry_answer(RETRY_ONCE, KV_UNAVAILABLE, true));
-	assert_false(retry_answer(RETRY_SAME, KV_UNAVAILABLE, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_IN_DOUBT, true));
 	assert_false(retry_answer(RETRY_ONCE, KV_INTERNAL, false));
 }
 
-static void an_eventual_write_is_repeated_if_its_coordinator_has_left(void **state)
+static void an_eventual_write_in_doubt_is_repeated(void **state)
 {
 	assert_true(retry_answer(RETRY_SAME, KV_IN_DOUBT, true));
+	assert_true(retry_answer(RETRY_SAME, KV_UNAVAILABLE, true));
+	assert_false(retry_answer(RETRY_SAME, KV_DEADLINE, true));
 }
 
 static void a_write_that_nodes_find_by_its_id_is_settled_elsewhere(void **state)
@@ -57,7 +58,7 @@ static void a_read_goes_on_after_the_failure_of_one_replica(void **state)
 {
 	assert_true(retry_answer(RETRY_READ, KV_CORRUPT, false));
 	assert_true(retry_answer(RETRY_READ, KV_IO, false));
-	assert_false(retry_answer(RETRY_SAME, KV_IO, false));
+	assert_false(retry_answer(RETRY_ONCE, KV_IO, false));
 }
 
 static void only_what_may_have_a_second_effect_is_not_sent_again(void **state)
@@ -117,8 +118,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(refusals_that_changed_nothing_may_be_repeated_by_anyone),
-		cmocka_unit_test(a_write_in_doubt_is_not_repeated),
-		cmocka_unit_test(an_eventual_write_is_repeated_if_its_coordinator_has_left),
+		cmocka_unit_test(a_write_without_an_id_is_not_repeated_in_doubt),
+		cmocka_unit_test(an_eventual_write_in_doubt_is_repeated),
 		cmocka_unit_test(a_write_that_nodes_find_by_its_id_is_settled_elsewhere),
 		cmocka_unit_test(only_a_conflict_without_doubt_is_contention),
 		cmocka_unit_test(final_answers_are_not_repeated),
