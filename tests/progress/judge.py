@@ -23,13 +23,14 @@ RETURN_MS = 3000  # until the others count on a node again
 EVENT_MS_MAX = 3000  # from a write to its event, without faults
 SLOWER_MEAN, SLOWER_SLOWEST, SLOWER_MS = 1.4, 2.5, 2  # factors and a margin, for the requests after the calm
 
-Request = collections.namedtuple('Request', 'kind client key start_ms took_ms timeout_ms status outcome message')
+Request = collections.namedtuple(
+    'Request', 'kind client key start_ms took_ms settled_ms timeout_ms status outcome message')
 Note = collections.namedtuple('Note', 'what at_ms text')
 
 
 def requests_in(lines):
     rows = (line.split('\t')[1:] for line in lines if line.startswith('request'))
-    return [Request(*row[:3], int(row[3]) / 1000, int(row[4]) / 1000, int(row[5]), *row[6:]) for row in rows]
+    return [Request(*row[:3], *(int(us) / 1000 for us in row[3:6]), int(row[6]), *row[7:]) for row in rows]
 
 
 def notes_in(lines):
@@ -107,8 +108,13 @@ def may_fail(scenario, request):
     if request.kind == 'timed' and not meets_fault(scenario, request.start_ms, end_of(request)):
         return False
 
-    return request.timeout_ms > 0 and not scenario.bound_ms and request.status in TIMEOUTS and (
-        request.outcome in SETTLED)
+    if request.timeout_ms == 0 or scenario.bound_ms or request.status not in TIMEOUTS:
+        return False
+
+    # kv_outcome needs a quorum, like any other call.
+    if request.outcome == 'unknown':
+        return meets_outage(scenario, end_of(request), request.settled_ms)
+    return request.outcome in SETTLED
 
 
 def lost_replies(scenario, requests):

@@ -173,6 +173,8 @@ PASSING = STEADY._replace(mix=PORT, nodes=5, hot_keys=0, requests=600, burst=6, 
 NAMED.update({
     'forwarded_reads_leave_a_replica': PASSING._replace(seed=743, victim=3, fault_at_ms=189),
     'forwarded_writes_leave_a_replica': PASSING._replace(seed=961, victim=2, fault_at_ms=301),
+    'forwarded_eventual_writes_leave_a_replica': PASSING._replace(mix='weak_put', forwards=1, victim=2,
+                                                                  fault_at_ms=301),
     'delegated_writes_leave_a_replica': PASSING._replace(mix='INCR', nodes=3, keys=3, requests=1200, burst=8,
                                                          period_ms=4, fault_at_ms=300),
 })
@@ -384,6 +386,8 @@ NAMED.update({
     'timed_calls_pass_waiting_transactions': of_seed(68),
     'write_waits_behind_a_timed_one': of_seed(101),
     'eventual_write_outlasts_its_coordinator': regions_seed(210),
+    'outcomes_outlast_a_backlog': of_seed(340153278)._replace(second_fault='none', requests=400),
+    'outcomes_lose_their_quorum': of_seed(340153278),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.

@@ -70,9 +70,10 @@ static bool is_in_mix(const struct family *family)
 
 static void finish(struct call *call, const char *outcome)
 {
-	fprintf(report, "request\t%s\t%u\t%u\t%" PRId64 "\t%" PRIu64 "\t%u\t%s\t%s\t%s\n", call->kind->name,
-		call->client, call->key, time_of(call->start_us), call->took_us, call->timeout_ms,
-		kv_status_name(call->error.status), outcome, call->error.message);
+	fprintf(report, "request\t%s\t%u\t%u\t%" PRId64 "\t%" PRIu64 "\t%" PRId64 "\t%u\t%s\t%s\t%s\n",
+		call->kind->name, call->client, call->key, time_of(call->start_us), call->took_us,
+		time_of(clock_mono_us()), call->timeout_ms, kv_status_name(call->error.status), outcome,
+		call->error.message);
 
 	open_count--;
 	if (is_in_mix(call->kind->family))
