@@ -72,9 +72,13 @@ static const char *summary_gap(const struct sim_session *s, const struct session
 	return NULL;
 }
 
-const char *session_token_gap(const struct sim_session *s, uint32_t key, struct slice token)
+const char *session_token_gap(const struct sim_session *s, const struct session_memory *memory, uint32_t key)
 {
 	KV_ASSERT(key < ARRAY_SIZE(s->copies));
+	uint8_t bytes[SESSION_ASK_SIZE];
+	const struct slice token =
+		slice_of(bytes, session_memory_ask(memory, hash_of(key), /* is_bound= */ true, bytes));
+
 	struct session told;
 	const char *flaw;
 	if (session_decode(token, hash_of(key), &told, &flaw) != KV_OK)

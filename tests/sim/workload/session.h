@@ -18,6 +18,8 @@ struct sim_session {
 	struct session_source sources[8]; /* of those copies, as the first response that knew one has named it */
 	uint64_t on_quorum[NODES_MAX];    /* the highest watermark in each node's responses */
 	struct session_memory memory;
+	struct session_memory
+		forgetful; /* gets the same responses, and forgets each at once; few runs fill `memory` */
 };
 
 /** Appends the token that the session's memory gives a request for KEY. Returns the SINCE for session_memory_absorb. */
@@ -28,10 +30,10 @@ uint64_t session_own_token(const struct sim_session *s, uint32_t key, bool is_bo
 void session_move(struct sim_session *s, uint32_t capacity, uint32_t reserve_max);
 
 /**
- * What TOKEN, which the memory has made for a session get of KEY, fails to demand (static text); NULL if it covers what the session has
+ * What the token that MEMORY would give a session get of KEY fails to demand (static text); NULL if it covers what S has
  * seen. A wrong summary makes a read go back only if a replica also lags and its source fails, which few runs bring about.
  */
-const char *session_token_gap(const struct sim_session *s, uint32_t key, struct slice token);
+const char *session_token_gap(const struct sim_session *s, const struct session_memory *memory, uint32_t key);
 
 /** Appends the token to send with a request for KEY. WITHOUT: leave the key's entry out and mark the token overflowed. */
 void session_token(const struct sim_session *s, uint32_t key, bool without, struct buf *out);

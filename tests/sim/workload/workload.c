@@ -124,6 +124,18 @@ static bool is_alone_in_session(struct sim *sim, const struct sim_client *c, uin
 	return true;
 }
 
+/** Any key may be read next, so the session has to cover all of them, whatever OP is about. */
+static void check_summary(struct sim *sim, const struct sim_session *session, const struct history_op *op)
+{
+	for (uint32_t key = 0; key < ARRAY_SIZE(session->copies); key++) {
+		const char *gap = session_token_gap(session, &session->memory, key)
+					  ?: session_token_gap(session, &session->forgetful, key);
+		if (gap)
+			verdict_fail(&sim->verdict, "summary", key, "at #%u, the token for a read %s", op->index,
+				     gap);
+	}
+}
+
 static void fill_token(struct sim *sim, struct sim_client *c, struct history_op *op, struct buf *token)
 {
 	struct sim_session *session = &sim->work.sessions[op->session - 1];
@@ -139,9 +151,7 @@ static void fill_token(struct sim *sim, struct sim_client *c, struct history_op 
 	bool is_bound = op->kind == HISTORY_GET && op->level == HISTORY_SESSION;
 	size_t batch_size = op->index % 4 == 0 ? SESSION_BATCH_LARGE + 1 : 1;
 	c->session_since = session_own_token(session, op->key, is_bound, batch_size, token);
-	const char *gap = is_bound ? session_token_gap(session, op->key, buf_slice(token)) : NULL;
-	if (gap)
-		verdict_fail(&sim->verdict, "summary", op->key, "the token of #%u %s", op->index, gap);
+	check_summary(sim, session, op);
 
 	/* A summary demands as much as the entry did. */
 	bool is_blind = session->memory.overflowed && session_entry_count(buf_slice(token)) == 0;
@@ -475,6 +485,12 @@ static void client_on_session(struct sim *sim, const struct sim_client *c, struc
 	if (!is_token || !session_take(session, op->key, r->session, &op->token))
 		verdict_fail(&sim->verdict, "value", op->key, "#%u was answered with a malformed session token",
 			     op->index);
+
+	if (session_capacity(sim) > 0 &&
+	    session_memory_absorb(&session->forgetful, r->session, SESSION_SINCE_EVER)) {
+		session_memory_forget_all(&session->forgetful);
+		check_summary(sim, session, op);
+	}
 }
 
 static void client_on_success(struct sim *sim, struct sim_client *c, struct history_op *op,
@@ -612,8 +628,10 @@ void workload_init(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		sim->work.clients[i] = (struct sim_client){.index = i};
-	for (uint32_t i = 0; i < SESSIONS_MAX && session_capacity(sim) > 0; i++)
+	for (uint32_t i = 0; i < SESSIONS_MAX && session_capacity(sim) > 0; i++) {
 		session_memory_init(&sim->work.sessions[i].memory, session_capacity(sim), session_reserve(sim));
+		session_memory_init(&sim->work.sessions[i].forgetful, /* capacity= */ 1, /* reserve_max= */ 0);
+	}
 }
 
 void workload_release(struct sim *sim)
