@@ -823,21 +823,22 @@ void node_core_announce_stop(struct node_core *core)
 {
 	struct detector *d = core->detector;
 	d->stopping = true;
-	d->stopping_us = d->consulted_us = d->ping_us = core->now.mono_us;
+	d->stopping_us = d->ping_us = core->now.mono_us;
 }
 
 bool node_core_may_stop(const struct node_core *core)
 {
 	const struct detector *d = core->detector;
 	KV_ASSERT(d->stopping);
-	if (d->peers_end == 0 || core->now.mono_us >= d->stopping_us + STOP_NOTICE_MAX_US)
+	usec_t waited_us = core->now.mono_us - d->stopping_us;
+	if (d->peers_end == 0 || waited_us >= distance_allow_us(core, STOP_NOTICE_MAX_US, STOP_NOTICE_MAX_TRIPS))
 		return true;
-	if (watermark_delays_stop(core))
+	if (watermark_delays_stop(core) || waited_us < distance_allow_us(core, STOP_NOTICE_US, STOP_NOTICE_TRIPS))
 		return false;
 
-	usec_t backoff_us = d->consulted_us > d->stopping_us ? RETRY_BACKOFF_MAX_US : 0;
-	return core->now.mono_us >=
-	       d->consulted_us + distance_allow_us(core, STOP_NOTICE_US + backoff_us, STOP_NOTICE_TRIPS);
+	/* The next write that needs this node's memory may wait for many ballots on its key. */
+	usec_t pause_us = distance_allow_us(core, STOP_NOTICE_US + RETRY_BACKOFF_MAX_US, STOP_QUIET_TRIPS);
+	return d->consulted_us == 0 || core->now.mono_us >= d->consulted_us + pause_us;
 }
 
 void node_core_stats(const struct node_core *core, struct core_stats *ret)

@@ -103,7 +103,7 @@ struct detector {
 	bool has_bad_link;           /* the same: detector_link_is_bad holds for some peer */
 	bool stopping;               /* node_core_announce_stop */
 	usec_t stopping_us;          /* since when */
-	usec_t consulted_us;         /* when a PREPARE last asked about earlier attempts */
+	usec_t consulted_us;         /* last PREPARE about earlier attempts, or refused direct write; 0: never */
 	bool welcomed;               /* see rejoin.h */
 	struct hint_backlog backlog; /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	bool building;               /* the same */

@@ -29,7 +29,9 @@
 #define DISK_HUNG_US           USEC_PER_SEC         /* without a confirmed write, of a peer that reports a stall */
 #define STOP_NOTICE_US         (50 * USEC_PER_MSEC) /* a node that stops serves its peers for so long, */
 #define STOP_NOTICE_TRIPS      3u                   /* and so many round trips between regions */
-#define STOP_NOTICE_MAX_US     (2 * USEC_PER_SEC)   /* while they keep asking about earlier attempts */
+#define STOP_NOTICE_MAX_US     (2 * USEC_PER_SEC)   /* while they keep asking about earlier attempts, */
+#define STOP_NOTICE_MAX_TRIPS  60u                  /* and so many round trips */
+#define STOP_QUIET_TRIPS       30u                  /* without such a question show that no more will come */
 #define SLOW_HOLD_US           (4 * PING_INTERVAL_US) /* after its last slow heartbeat */
 
 /* Rollback detection (replication/peers/revert_detector.h). */

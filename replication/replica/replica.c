@@ -226,6 +226,10 @@ static bool serve_accept(struct node_core *core, struct slot *slot, const struct
 	} else if (ret->answer == ANSWER_REJECT) {
 		memories_add_refused(&k->mem, &r->record);
 		slots_count_memory(core->slots, slot);
+
+		/* If the other replicas disagree, its coordinator or a retry is about to ask. */
+		if (r->direct)
+			core->detector->consulted_us = core->now.mono_us;
 	}
 	if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
 		acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);

@@ -387,6 +387,7 @@ NAMED.update({
     'write_waits_behind_a_timed_one': of_seed(101),
     'eventual_write_outlasts_its_coordinator': regions_seed(210),
     'outcomes_outlast_a_backlog': of_seed(340153278)._replace(second_fault='none', requests=400),
+    'stop_between_distant_nodes': of_seed(340153132),
     'outcomes_lose_their_quorum': of_seed(340153278),
 })
 
