@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/window.h"
 
-#include "replication/core/core.h"
+#include "replication/core/room.h"
 
 enum {
 	GAIN = 2,
@@ -48,6 +48,11 @@ static uint64_t limit_of(const struct node_core *core, const struct window *w, u
 {
 	if (!is_current(core, w) || core_yields(core))
 		return nearby;
+
+	/* Upkeep takes only memory that a client's request would get at once. */
+	if (!core_has_room(core, USE_CLIENT, WINDOW_SIZE_MAX))
+		return nearby;
+
 	return MAX(nearby, MIN(GAIN * per_trip, most));
 }
 

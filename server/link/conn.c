@@ -48,8 +48,11 @@ void conn_hold(struct conn *c, bool held)
 
 void conn_update_reading(struct conn *c)
 {
-	bool has_room = conn_memory_allows_reading(c, !conn_is_paused(c) && !c->ahead) ||
-			(c->awaits_end && !conn_memory_is_short(c->set));
+	bool has_room = !conn_is_paused(c) && !c->ahead;
+	if (ilink_is_linked(&c->input_link) || c->held_size > 0)
+		has_room = conn_memory_allows_reading(c, has_room);
+	has_room = has_room || (c->awaits_end && !conn_memory_is_short(c->set));
+
 	bool wanted = c->ahead ? conn_ahead_update(c) : has_room && !c->input_ended;
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;

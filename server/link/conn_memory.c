@@ -94,7 +94,7 @@ void conn_memory_count(struct conn *c)
 
 bool conn_memory_allows_reading(struct conn *c, bool wants)
 {
-	if (c->state != CONN_OPEN || (!is_counted(c) && c->held_size == 0))
+	if (c->state != CONN_OPEN)
 		return wants;
 
 	conn_memory_count(c);

@@ -25,6 +25,11 @@ uint64_t memory_bound_size(const struct memory_bound *b, const struct budget *bu
 
 void memory_bound_enforce(struct memory_bound *b, struct budget *budget, usec_t now_us)
 {
+	/* Without requests that hold much, the size changes slowly. */
+	if (now_us < b->due_us && budget_used(budget) < BOUND_CALM_SIZE + budget_held(budget, BUDGET_KEPT))
+		return;
+	b->due_us = now_us + BOUND_CALM_US;
+
 	/* Script processes are not in the resident size. */
 	uint64_t size = process_private_size() + budget_held(budget, BUDGET_KEPT);
 	bool is_near = size > memory_bound_size(b, budget) - b->margin_size / 2;

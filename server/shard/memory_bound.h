@@ -17,11 +17,14 @@
 #define BOUND_READER_SIZE  (8u << 20)   /* one value for each reader thread */
 #define BOUND_MARGIN_MAX   (256u << 20) /* for the leader, the reserves, and compactions of large values, */
 #define BOUND_MARGIN_SHARE 4u           /* and at most this fraction of the machine's memory */
+#define BOUND_CALM_SIZE (1u << 20) /* while requests hold less, */
+#define BOUND_CALM_US (5 * USEC_PER_SEC) /* the size is measured only this often */
 #define BOUND_TIGHT_US     (10 * USEC_PER_SEC)
 
 struct memory_bound {
 	uint64_t fixed_size;                /* set once: the caches, the threads and the base */
 	uint64_t margin_size, machine_size; /* likewise */
+	usec_t due_us;
 	usec_t tight_until_us;              /* freed memory is not kept; 0: it is */
 };
 

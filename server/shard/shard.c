@@ -290,7 +290,8 @@ static void after_round(void *data)
 {
 	struct shard *s = data;
 	s->sched.rounds++;
-	workspace_serve(&s->desk);
+	if (s->desk.has_served)
+		workspace_serve(&s->desk);
 	conn_set_serve(&s->conns);
 	intake_run(s); /* after everything that concerns admitted work */
 	conn_set_flush(&s->conns);

@@ -870,11 +870,8 @@ static void on_watchdog(struct resp_timer *timer)
 
 static struct group *group_new(struct resp_engine *e)
 {
-	struct group *g = xcalloc(1, sizeof *g);
-	g->engine = e;
-	g->room = RESP_BATCH_STEPS;
-	g->timer.run = advance;
-	g->watchdog.run = on_watchdog;
+	struct group *g = xmalloc(sizeof *g);
+	*g = (struct group){.engine = e, .room = RESP_BATCH_STEPS, .timer.run = advance, .watchdog.run = on_watchdog};
 	resp_claimant_init(&g->claimant, e);
 	ilist_init(&g->waiting);
 	ilist_init(&g->members);

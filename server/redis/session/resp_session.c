@@ -159,7 +159,7 @@ bool resp_session_barrier_is_due(const struct resp_session *s)
 bool resp_session_is_full(const struct resp_session *s)
 {
 	size_t size = s->size - resp_multi_size(s);
-	if (size >= RESP_QUEUE_SIZE_SHORT && conn_memory_is_short(s->conn->set))
+	if (size >= RESP_QUEUE_SIZE_SHORT && s->conn->set->reads_little)
 		return true;
 
 	size_t size_max = s->pipeline.unadmitted > 0 ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
