@@ -52,7 +52,8 @@ def parts_of_two_days_fail_every_check(c):
     equal(verdicts(c, today[0], today[0]), (DAMAGED, REFUSED))
     c.must('backup', 'verify', f'{yesterday}/n1', today[0])  # one node's series
 
-    beside_copy = subprocess.run([c.kvctl, 'backup', 'verify', 'nightly'], env=c.environment, cwd=c.base, check=True,
+    beside_copy = subprocess.run([c.kvctl, 'backup', 'verify', 'nightly'], env=c.environment, cwd=c.base,
+                                 check=True,
                                  capture_output=True, encoding='utf-8')
     contains(beside_copy.stderr, 'for that, run kvctl backup verify ./nightly')
     claim('./nightly', 'not in', c.run('backup', 'verify', 'nightly')[2])

@@ -111,7 +111,8 @@ def contradictions_are_refused(c):
 
 def a_layout_is_read_in_every_form_and_must_list_the_region(c):
     def check(region, layout):
-        file = write(c.path('layout.yaml'), f'node: {{region: {region}}}\njoin:\n  initial_regions: {layout}', 0o600)
+        text = f'node: {{region: {region}}}\njoin:\n  initial_regions: {layout}'
+        file = write(c.path('layout.yaml'), text, 0o600)
         done = subprocess.run([c.environment['KVD'], '--config', file, '--check-config'], env=c.variables(0),
                               capture_output=True, encoding='utf-8', check=False)
         return done.returncode, done.stderr
@@ -270,7 +271,8 @@ def cluster_init_names_the_region_that_lacks_nodes(c):
                         (['--re', '3'], 'several regions')):
         code, _, talk = c.run(*init, *words)
         equal((code, said in talk or talk), (2, True))
-    contains(c.run(*init, '--regions', 'east=2, west=1')[2], 'east has 2 replicas on 2 nodes, west has 1 replica on')
+    contains(c.run(*init, '--regions', 'east=2, west=1')[2],
+             'east has 2 replicas on 2 nodes, west has 1 replica on')
     c.await_members(3)
     equal([row['replicas'] for row in c.json('region', 'ls')], [2, 1])
     c.wipe(*c.processes)

@@ -108,7 +108,8 @@ def a_stop_must_leave_the_region_its_quorum(c):
 
 
 def local_requests_are_not_offered_without_a_local_quorum(c):
-    wait_for('the reason', lambda: '16 of 16 partitions have no local quorum' in c.ask('n1', '/readyz?local=1').text)
+    wait_for('the reason',
+             lambda: '16 of 16 partitions have no local quorum' in c.ask('n1', '/readyz?local=1').text)
     equal([c.ask(node, '/readyz' + query).status for node, query in
            (('n1', '?level=eventual'), ('n4', '?local=1&writes=1'), ('n4', '?local=yes'))], [200, 200, 400])
 
@@ -120,7 +121,8 @@ def east_restarts_and_serves_without_west(c):
     for node in 'n2', 'n3':
         c.start(node)
     queries = '', '?level=eventual&writes=1', '?local=1&writes=1', '?level=strong'
-    wait_for('readiness', lambda: [c.ask('n2', '/readyz' + query).status for query in queries] == [200, 200, 200, 503])
+    wait_for('readiness',
+             lambda: [c.ask('n2', '/readyz' + query).status for query in queries] == [200, 200, 200, 503])
     for words in ('config', 'set', 'deletes.keep', '24h'), ('role', 'add', 'r', '--timeout', '2s'):
         code, _, talk = c.run(*words)
         equal((code, 'no quorum without the voters n' in talk and 'unsafe recover' in talk or talk), (5, True))
