@@ -557,7 +557,7 @@ struct core_memory node_core_memory(const struct node_core *core)
 /** Without memory for their history, the oldest keys go early. */
 static size_t slots_allowed(const struct node_core *core)
 {
-	if (core_has_room(core, USE_HISTORY, /* size= */ 0))
+	if (core->slots->count <= SLOTS_MIN || core_has_room(core, USE_HISTORY, /* size= */ 0))
 		return core->config.slots_max;
 	return MIN(MAX(core->slots->count / 8 * 7, (size_t)SLOTS_MIN), (size_t)core->config.slots_max);
 }

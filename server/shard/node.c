@@ -254,7 +254,9 @@ static bool has_room(void *node, enum core_use use, size_t size)
 {
 	struct node *n = node;
 	const struct budget *budget = n->config.budget;
-	charge_core(n, node_core_memory(n->core));
+	/* It was charged at the end of the last round, which is soon enough for what comes without a size. */
+	if (size > 0)
+		charge_core(n, node_core_memory(n->core));
 
 	switch (use) {
 	case USE_CLIENT:

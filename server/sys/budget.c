@@ -33,6 +33,7 @@ bool budget_is_within(const struct budget *budget, uint64_t size, unsigned eight
 {
 	uint64_t share = budget_limit(budget) / 8 * eighths / divisor_of(budget);
 	uint64_t at_most = size;
+#pragma GCC unroll 16
 	for (enum budget_use use = 0; use < BUDGET_HISTORY; use++)
 		at_most += striped_bound(&budget->held[use]);
 	return at_most <= share || budget_used(budget) + size <= share;

@@ -31,7 +31,7 @@ struct resp_group_attempt {
 	size_t reply_size;       /* of those */
 	bool is_void;            /* a member that was presumed to have ended has not */
 	bool takes_late; /* operations that have arrived since it began may join; its commit validates all reads */
-	usec_t began_us;
+	usec_t began_us; /* or its wait for memory */
 	usec_t current_us;  /* since when the current member has had its turn; 0 before */
 	usec_t executed_us; /* when its first member ended, and from its commit on, the last */
 	struct msg commit;
@@ -63,7 +63,6 @@ struct group {
 	struct resp_claimant claimant;
 	struct resp_view view;
 	struct resp_room memory;
-	usec_t starved_us;            /* since when it waits for that */
 	struct resp_request *request; /* the commit */
 	struct resp_deletions *deletions;
 	struct resp_op *deleting; /* the only member while there are deletions; NULL once it has left */
@@ -727,7 +726,7 @@ static void starve(struct group *g)
 
 	g->memory.held = 0;
 	resp_room_wait(&g->memory);
-	g->starved_us = resp_engine_now_us(g->engine);
+	g->a.began_us = resp_engine_now_us(g->engine);
 	g->a.phase = PHASE_STARVED;
 }
 
@@ -743,7 +742,7 @@ static bool end_starving(struct group *g)
 		op->started_us = resp_engine_now_us(g->engine);
 
 	const struct resp_op *first = next_in(&g->waiting, NULL);
-	bool gives_up = first && resp_pipeline_gives_up(first->pipeline, first->writes, g->starved_us);
+	bool gives_up = first && resp_pipeline_gives_up(first->pipeline, first->writes, g->a.began_us);
 	begin(g);
 	if (gives_up)
 		resp_view_fail(&g->view, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
@@ -870,8 +869,11 @@ static void on_watchdog(struct resp_timer *timer)
 
 static struct group *group_new(struct resp_engine *e)
 {
-	struct group *g = xmalloc(sizeof *g);
-	*g = (struct group){.engine = e, .room = RESP_BATCH_STEPS, .timer.run = advance, .watchdog.run = on_watchdog};
+	struct group *g = xcalloc(1, sizeof *g);
+	g->engine = e;
+	g->room = RESP_BATCH_STEPS;
+	g->timer.run = advance;
+	g->watchdog.run = on_watchdog;
 	resp_claimant_init(&g->claimant, e);
 	ilist_init(&g->waiting);
 	ilist_init(&g->members);
