@@ -512,6 +512,23 @@ static bool deserves_delta(const struct node_core *core, const struct key_value 
 	       blob_slice(found->value).size >= core_page_size(core) / DELTA_PAGE_SHARE;
 }
 
+/** Giving up wastes the locks, each of which has stored its value again. So TXN asks at most once, and for all of its keys. */
+static bool may_take_value(struct node_core *core, const struct txn_commit *c, struct txn *txn, size_t size)
+{
+	core->txns->locked_size = (3 * core->txns->locked_size + size) / 4;
+
+	/* It has had its turn, or has come here to wait for one busy key. */
+	if (txn->room > 0 || txn->reserved_size > 0 || txn->from != NODE_NONE)
+		return true;
+
+	size_t found_size = c->keys->found_size + size;
+	if (size == 0 || txn_has_room(core, txn, found_size))
+		return true;
+
+	txn->lacked_size = (uint32_t)MIN(found_size + size * c->pending, (size_t)VALUE_SIZE_MAX) * TXN_VALUE_COPIES;
+	return false;
+}
+
 static void on_locked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct commit_call *k = container_of(call, struct commit_call, call);
@@ -543,7 +560,7 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 	key->found_bytes = found.exists ? (uint32_t)(key->key->size + value.size) : 0;
 	c->pending--;
 	struct txn *first = first_member(c);
-	if (first && value.size > 0 && !txn_has_room(core, first, c->keys->found_size + value.size)) {
+	if (first && !may_take_value(core, c, first, value.size)) {
 		fail(core, c, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 		return;
 	}

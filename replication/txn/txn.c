@@ -26,7 +26,7 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	call_cancel(core, &txn->delegation);
 	timer_cancel(core, &txn->deadline);
 	core->txns->count--;
-	core->txns->bytes -= txn->size + txn->steps.found_size;
+	core->txns->bytes -= txn->size + txn->reserved_size + txn->steps.found_size;
 	ilist_remove(&txn->link);
 	steps_release(&txn->steps);
 	buf_release(&txn->results);
@@ -95,7 +95,11 @@ void txn_answer_as_decided(struct node_core *core, struct txn *txn, const struct
 bool txn_has_room(struct node_core *core, struct txn *txn, size_t size)
 {
 	/* Nobody would send a flush or a sweep again. */
-	if (txn->done || request_has_room(core, txn->room, txn->from != NODE_NONE, size))
+	if (txn->done)
+		return true;
+
+	/* A write that may have been applied has to find out. */
+	if ((txn->writes && txn->retry) || request_has_room(core, txn->room, txn->from != NODE_NONE, size))
 		return true;
 
 	txn->lacked_size = (uint32_t)size;
@@ -292,6 +296,23 @@ void txn_start_upkeep(struct node_core *core, const struct msg_txn *steps, upkee
 	commit_queue_enter(core, txn);
 }
 
+/** A transaction learns the size of its values only by locking them, which stores them again. So it asks for what recent ones have found. */
+static bool reserve_values(struct node_core *core, struct txn *txn)
+{
+	size_t size =
+		MIN(core->txns->locked_size * txn->steps.key_count, (size_t)VALUE_SIZE_MAX) * TXN_VALUE_COPIES;
+	if (core->txns->locked_size <= MEMORY_TRIFLE_SIZE || txn->from != NODE_NONE)
+		return true;
+
+	if (txn->room == 0 && !txn_has_room(core, txn, size))
+		return false;
+
+	/* Its sender holds the memory of one that has waited. */
+	txn->reserved_size = txn->room == 0 ? size : 0;
+	core->txns->bytes += txn->reserved_size;
+	return true;
+}
+
 void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	struct txn *txn = txn_new(core, client, m, arrived_us);
@@ -308,6 +329,8 @@ void txn_start(struct node_core *core, uint64_t client, node_id from, const stru
 		read_apart_start(core, txn);
 	else if (!txn->writes)
 		snapshot_start(core, txn);
+	else if (!reserve_values(core, txn))
+		txn_give_up(core, txn, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 	else if (!txn_delegate(core, txn, m))
 		txn_run(core, txn);
 }

@@ -55,6 +55,7 @@ struct txns {
 	struct ilist running, commits, releases, looks, deleters;
 	uint32_t count;               /* the number of running transactions */
 	uint64_t bytes;               /* the size of the values kept by them and by the release of their locks */
+	size_t locked_size;           /* a moving average of the values that locks have found */
 	size_t page_bytes;            /* the memory held by page loads and their commands */
 	struct ilist sliced;          /* of the loads that wait to run a slice, oldest first */
 	uint64_t batch_failures;      /* batch reads in a row that asked other cores in vain */
