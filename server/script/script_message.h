@@ -16,7 +16,7 @@
 #include "base/bytes.h"
 #include "server/script/script_limits.h"
 
-#define SCRIPT_PROTOCOL    2u
+#define SCRIPT_PROTOCOL    1u
 #define SCRIPT_HEADER_SIZE 4u
 
 enum script_kind {
@@ -37,7 +37,7 @@ enum script_kind {
 	SCRIPT_MSG_RUN,
 	SCRIPT_MSG_BUNDLE, /* byte: 0; RUN messages */
 	SCRIPT_MSG_ANSWERS, /* in the place of ANSWER. Byte: 0; the answer (a string); what script_expect has named, as in a replay */
-	/* From a process, which keeps the turn. Not in a bundle. Byte: by how many SCRIPT_GROWTH_SIZE its heap has grown in this run */
+	/* From a process, which keeps the turn. Byte: by how many SCRIPT_GROWTH_SIZE its heap has grown in this run */
 	SCRIPT_MSG_GROWN,
 };
 
@@ -48,6 +48,7 @@ enum script_flag {
 	SCRIPT_FLAG_CHECK_ONLY = 8,   /* COMMAND */
 	SCRIPT_FLAG_RETIRE = 16,      /* DONE: the process has grown large */
 	SCRIPT_FLAG_SERIES = 32,      /* COMMAND */
+	SCRIPT_FLAG_GROWTH = 64,      /* RUN: send GROWN, which a node of 0.10.0 does not know */
 };
 
 enum script_log_level { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNING };

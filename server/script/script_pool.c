@@ -67,7 +67,10 @@ static void worker_put_run(struct worker *w, const struct script_run *run)
 	bool cached = memcmp(w->slots[run->slot], run->sha, SCRIPT_SHA_SIZE) == 0;
 	memcpy(w->slots[run->slot], run->sha, SCRIPT_SHA_SIZE);
 	struct buf *out = &w->process.out;
-	size_t offset = script_message_begin(out, SCRIPT_MSG_RUN, run->flags | (cached ? SCRIPT_FLAG_CACHED : 0));
+
+	/* The runs of a bundle are quick, and are stopped soon if they are not. */
+	uint8_t flags = run->flags | (cached ? SCRIPT_FLAG_CACHED : 0) | (w->run ? SCRIPT_FLAG_GROWTH : 0);
+	size_t offset = script_message_begin(out, SCRIPT_MSG_RUN, flags);
 	buf_append_le32(out, run->slot);
 	buf_append_le64(out, run->seed);
 	buf_append(out, run->sha, SCRIPT_SHA_SIZE);

@@ -58,15 +58,6 @@ void channel_send_other(struct slice message)
 	write_all(message);
 }
 
-void channel_report_growth(uint8_t units)
-{
-	const uint8_t message[] = {2, 0, 0, 0, SCRIPT_MSG_GROWN, units};
-
-	/* The runs of a bundle are quick, and are stopped soon if they are not. */
-	if (!in_bundle)
-		write_all(slice_of(message, sizeof message));
-}
-
 static struct slice read_message(void)
 {
 	empty(&in);

@@ -17,9 +17,6 @@ void channel_send(void);
 /** Sends a whole MESSAGE, and keeps the draft. Not in a bundle. */
 void channel_send_other(struct slice message);
 
-/** Sends GROWN, and keeps the draft. */
-void channel_report_growth(uint8_t units);
-
 /**
  * The next message without its size, borrowed until the next call. It has at least its kind and its byte. A BUNDLE is
  * returned run by run.

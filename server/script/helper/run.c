@@ -21,7 +21,7 @@ static struct {
 	lua_State *main;
 	lua_State *thread; /* NULL after a run was abandoned */
 	size_t heap_size, heap_peak;
-	size_t report_size; /* the size of the heap at which the node is told next; 0 before the first run */
+	size_t report_size; /* the size of the heap at which the node is told next; 0: never */
 	uint8_t growth;     /* that it was last told */
 	jmp_buf abandon;
 	struct slice next;      /* the RUN that abandoned the last run */
@@ -47,7 +47,9 @@ static void report_growth(void)
 	_Static_assert(SCRIPT_HEAP_SIZE_MAX / SCRIPT_GROWTH_SIZE <= UINT8_MAX, "a byte holds any growth");
 	for (; state.heap_size >= state.report_size; state.report_size += SCRIPT_GROWTH_SIZE)
 		state.growth++;
-	channel_report_growth(state.growth);
+
+	const uint8_t message[] = {2, 0, 0, 0, SCRIPT_MSG_GROWN, state.growth};
+	channel_send_other(slice_of(message, sizeof message));
 }
 
 static void *allocate(void *data, void *old, size_t old_size, size_t size)
@@ -210,8 +212,6 @@ static lua_State *prepare(uint64_t seed)
 	if (state.heap_size > SCRIPT_KEPT_SIZE_MAX)
 		lua_gc(state.thread, LUA_GCCOLLECT, 0);
 	buf_clear(&state.place);
-	state.report_size = state.heap_size + SCRIPT_GROWTH_SIZE;
-	state.growth = 0;
 	return state.thread;
 }
 
@@ -246,7 +246,10 @@ static void execute(struct slice message)
 	uint8_t kind = reader_u8(&r), flags = reader_u8(&r);
 	KV_ASSERT(kind == SCRIPT_MSG_RUN);
 	int slot = (int)reader_le32(&r) + 1;
+	state.report_size = 0;
 	lua_State *lua = prepare(reader_le64(&r));
+	state.report_size = flags & SCRIPT_FLAG_GROWTH ? state.heap_size + SCRIPT_GROWTH_SIZE : 0;
+	state.growth = 0;
 	const uint8_t *sha = reader_take(&r, SCRIPT_SHA_SIZE);
 	KV_ASSERT(sha);
 	memcpy(state.sha, sha, SCRIPT_SHA_SIZE);

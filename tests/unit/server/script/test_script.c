@@ -591,7 +591,7 @@ static void scripts_are_refused_without_confinement(void **state)
 static void a_process_that_breaks_the_protocol_is_killed(void **state)
 {
 #define SEND(bytes)       "printf '" bytes "' >&0; exec cat >/dev/null"
-#define READY_THEN(bytes) SEND("\\2\\0\\0\\0\\1\\2" bytes)
+#define READY_THEN(bytes) SEND("\\2\\0\\0\\0\\1\\1" bytes)
 #define FAILED            "-CRASHED the script's process failed: it sent a "
 	expect_of_substitute(SEND("\\2\\0\\0\\0\\1\\77"), "-MISCONF ");
 	expect_of_substitute(SEND("\\5\\0\\0\\0\\5\\0+\\r\\n"), "-MISCONF ");
