@@ -17,8 +17,8 @@ enum { OUTPUT_PAUSE = 1 << 20 }; /* unsent output from which on a connection is 
 /* Of a pipeline whose client does not read, the node holds the replies or the commands, whichever are smaller. */
 bool conn_is_backlogged(const struct conn *c)
 {
-	return c->out.size > OUTPUT_PAUSE + c->credit || (c->out.size > CONN_OUTPUT_FAIR && c->kind != HELLO_PEER &&
-							  budget_is_full(conn_budget(c), /* size= */ 0));
+	return c->out.size > OUTPUT_PAUSE + c->credit ||
+	       (c->stream && c->out.size > CONN_OUTPUT_FAIR && budget_is_full(conn_budget(c), /* size= */ 0));
 }
 
 bool conn_is_paused(const struct conn *c)

@@ -31,7 +31,11 @@ void resp_room_release(struct resp_room *room)
 static bool make_room(struct resp_room *room, size_t more)
 {
 	size_t size = room->held + room->granted + more;
-	return size <= MEMORY_TRIFLE_SIZE || (!room->space.waits && workspace_resize(&room->space, size));
+	if (size <= MEMORY_TRIFLE_SIZE)
+		return true;
+
+	/* Once it has lacked memory it is going to wait, which a leader must not. */
+	return room->lacked_size == 0 && !room->space.waits && workspace_resize(&room->space, size);
 }
 
 bool resp_room_charge(struct resp_room *room)
@@ -78,7 +82,7 @@ bool resp_portion_take(struct resp_portion *p)
 	if (room->space.waits || room->granted > 0)
 		return false;
 
-	room->lacked_size = room->held + p->lacked_size;
+	room->lacked_size = MAX(room->lacked_size, room->held + p->lacked_size);
 	if (room->starved)
 		resp_timer_set(room->engine, room->starved, 0);
 	else
