@@ -17,7 +17,7 @@ foreach name : ['even', 'faults', 'gc', 'kept', 'members', 'mutants', 'regions',
 endforeach
 
 #Transactions, as a layer above an atomic register.
-foreach model : ['txn', 'link', 'chain', 'mark', 'base', 'pages', 'batch', 'offer', 'held', 'derived', 'merge', 'deletions']
+foreach model : ['txn', 'link', 'chain', 'mark', 'base', 'pages', 'batch', 'offer', 'held', 'derived', 'foreign', 'merge', 'deletions']
   exe = executable('kvmodel_' + model, files(model + '.cc'), include_directories: root_inc, install: false,
     override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
   foreach name : [model, model + '_mutants']
