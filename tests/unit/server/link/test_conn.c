@@ -419,6 +419,18 @@ static void a_client_that_takes_no_answers_is_not_read(void **state)
 	}
 }
 
+/** Nothing would wake it when the other threads have returned their memory. */
+static void a_native_client_is_not_paused_for_the_memory_of_others(void **state)
+{
+	const struct conn native = {
+		.set = &host->conns, .state = CONN_OPEN, .kind = HELLO_CLIENT, .out.size = 2 * CONN_OUTPUT_FAIR};
+
+	budget_charge(&host->budget, BUDGET_REPLIES, host->budget.limit);
+	assert_true(budget_is_full(&host->budget, /* size= */ 0));
+	assert_false(conn_is_paused(&native));
+	budget_refund(&host->budget, BUDGET_REPLIES, host->budget.limit);
+}
+
 static void let_output_stand(void) { conn_set_check_times(&host->conns, clock_mono_us() + CONN_UNREAD_US); }
 
 static void too_much_unsent_output_closes(void **state)
@@ -725,6 +737,7 @@ int main(void)
 		host_test(a_large_value_arrives_whole),
 		host_test(no_more_requests_than_the_window_reach_the_owner),
 		host_test(a_client_that_takes_no_answers_is_not_read),
+		host_test(a_native_client_is_not_paused_for_the_memory_of_others),
 		host_test(too_much_unsent_output_closes),
 		host_test(a_request_that_waits_too_long_for_memory_is_refused_and_skipped),
 		host_test(a_request_that_is_larger_than_the_memory_gets_its_turn),
