@@ -114,8 +114,9 @@ static void ask_other_lanes(struct node_core *core, node_id to)
 	for (uint32_t lane = 1; lane < count; lane++) {
 		struct msg *m = heartbeat_for(core, core->config.shard + lane * core->config.shard_count);
 		m->heartbeat.core = m->shard;
-		m->heartbeat.starting = m->heartbeat.building =
-			false; /* a lane may end, and then could not take that back */
+
+		/* A lane may end, and then could not take these back. */
+		m->heartbeat.starting = m->heartbeat.building = false;
 		core_send(core, to, m);
 	}
 }

@@ -20,6 +20,7 @@ struct bed {
 	struct msg_heartbeat says; /* of the nodes that answer; incarnation 0: as they were asked */
 	uint32_t sent;             /* heartbeats that went to node 1 */
 	struct msg_heartbeat last; /* the last of them */
+	struct msg_heartbeat own;  /* the last that was not for a further lane */
 };
 
 static const usec_t WALL_START_US = 1700000000ull * USEC_PER_SEC;
@@ -101,6 +102,8 @@ static void note_heartbeat(struct bed *b, const struct action *act)
 		return;
 	b->sent++;
 	b->last = act->send.msg->heartbeat;
+	if (b->last.core == 0)
+		b->own = b->last;
 }
 
 /** Lets MS pass in ticks; nodes whose bit is set in ALIVE answer their heartbeats, their clocks off by so much. */
@@ -689,7 +692,8 @@ static void a_starting_node_waits_until_every_core_of_its_peers_has_it_up(void *
 	exchange(&b, PING_UP_COUNT, 0x6, 0x3);
 	pass(&b, 10, 0x6, 0);
 	assert_false(b.core->detector->welcomed);
-	assert_true(b.last.starting);
+	assert_true(b.own.starting);
+	assert_true(b.last.core == 1 && !b.last.starting);
 	exchange(&b, 2, 0x6, 0x3);
 	assert_true(b.core->detector->welcomed);
 	exchange(&b, 20, 0, 0);
