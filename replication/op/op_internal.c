@@ -11,7 +11,8 @@ static struct op *internal_new(struct node_core *core, uint32_t bucket, struct s
 {
 	KV_ASSERT(task.purpose != FOR_CLIENT);
 	bool holds_values = core->op_bytes > (size_t)core->op_count * MEMORY_TRIFLE_SIZE;
-	if (core->op_count >= core->config.ops_max || (holds_values && !core_has_room(core, USE_OPERATION, /* size= */ 0)))
+	if (core->op_count >= core->config.ops_max ||
+	    (holds_values && !core_has_room(core, USE_OPERATION, /* size= */ 0)))
 		return NULL;
 	struct msg m = {.opcode = OP_GET};
 	m.request = (struct msg_request){.bucket = bucket, .key = key, .level = level, .acks = ACKS_ALL};

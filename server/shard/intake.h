@@ -36,7 +36,7 @@ struct intake {
 	struct loop_timer timer; /* private, and below */
 	usec_t traced_us;
 	usec_t lacking_until_us; /* requests are kept, in case they have to wait for memory */
-	struct ilist kept; /* all requests whose frames it has */
+	struct ilist kept;       /* all requests whose frames it has */
 };
 
 /** OPERATIONS_MAX is limits.operations. */

@@ -12,20 +12,27 @@
 #include "server/config/config.h"
 #include "server/sys/budget.h"
 
-#define BOUND_BASE_SIZE    (32u << 20) /* of an empty node */
-#define BOUND_SHARD_SIZE   (4u << 20)
-#define BOUND_READER_SIZE  (8u << 20)   /* one value for each reader thread */
-#define BOUND_MARGIN_MAX   (256u << 20) /* for the leader, the reserves, and compactions of large values, */
-#define BOUND_MARGIN_SHARE 4u           /* and at most this fraction of the machine's memory */
-#define BOUND_CALM_SIZE (1u << 20) /* while requests hold less, */
-#define BOUND_CALM_US (5 * USEC_PER_SEC) /* the size is measured only this often */
-#define BOUND_TIGHT_US     (10 * USEC_PER_SEC)
+#define BOUND_BASE_SIZE   (32u << 20) /* of an empty node */
+#define BOUND_SHARD_SIZE  (4u << 20)
+#define BOUND_READER_SIZE (8u << 20) /* one value for each reader thread */
+
+/* For the leader, the reserves, and compactions of large values: this fraction of the machine's memory, up to the maximum. */
+#define BOUND_MARGIN_SHARE 4u
+#define BOUND_MARGIN_MAX   (256u << 20)
+
+/* While requests hold less than this, the size is measured only this often. */
+#define BOUND_CALM_SIZE (1u << 20)
+#define BOUND_CALM_US   (5 * USEC_PER_SEC)
+
+/* For so long after the bound was near, freed memory is returned at once. */
+#define BOUND_TIGHT_US (10 * USEC_PER_SEC)
 
 struct memory_bound {
 	uint64_t fixed_size;                /* set once: the caches, the threads and the base */
 	uint64_t margin_size, machine_size; /* likewise */
+
 	usec_t due_us;
-	usec_t tight_until_us;              /* freed memory is not kept; 0: it is */
+	usec_t tight_until_us; /* freed memory is not kept; 0: it is */
 };
 
 struct memory_bound memory_bound_of(const struct config *config);
