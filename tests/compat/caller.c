@@ -11,17 +11,17 @@
 
 #include "tests/compat/caller.h"
 
-/** Padding is not initialized in C. Fills that behind the last member, which ends at USED, with garbage. */
-static void spoil_padding(void *options, size_t used, size_t size)
+/** Padding is not initialized in C. Fills that behind the last member of 0.1.0, which ends at USED, with garbage. Later members stay. */
+static void spoil_padding(void *options, size_t used, size_t alignment)
 {
-	memset((char *)options + used, 0xA5, size - used);
+	memset((char *)options + used, 0xA5, (alignment - used % alignment) % alignment);
 }
 
 static struct kv_options *options_at(enum kv_level level)
 {
 	struct kv_options *options = GUARDED(struct kv_options);
 	*options = (struct kv_options)KV_OPTIONS_INIT;
-	spoil_padding(options, offsetof(struct kv_options, no_sync) + sizeof(bool), sizeof *options);
+	spoil_padding(options, offsetof(struct kv_options, no_sync) + sizeof(bool), _Alignof(struct kv_options));
 	options->level = level;
 	return options;
 }
@@ -93,7 +93,8 @@ static void a_batch_and_a_scan(void)
 	struct kv_scan *scan;
 	*options = (struct kv_scan_options)KV_SCAN_OPTIONS_INIT;
 #if !__has_include(<kv/catalog.h>) /* from 0.2.0 on, the struct ends without padding */
-	spoil_padding(options, offsetof(struct kv_scan_options, raw) + sizeof(bool), sizeof *options);
+	spoil_padding(options, offsetof(struct kv_scan_options, raw) + sizeof(bool),
+		      _Alignof(struct kv_scan_options));
 #endif
 	options->prefix = S("batch/");
 	CHECK(kv_scan_open(client, options, &scan, err) == KV_OK);
