@@ -80,25 +80,25 @@ static const struct command table[] = {
 	{DATA, "cas", "KEY [NEW | -]",
 	 "compare and swap: store a value if a condition holds, and print its version",
 	 "Give at least one of --if-version, --if-value, --if-hash, --if-absent and --if-present. All of them\n"
-	 "must hold. The write is always strong: a quorum of the key's replicas agrees on it with Paxos.\n"
+	 "must hold. Without --may-hold the write is strong: a quorum of the key's replicas agrees on it.\n"
 	 "NEW comes from the command line, from standard input (-) or from --file.\n"
 	 "Exit code 4 if a condition fails; standard error and -o json then show the current version.\n",
 	 FLAGS(UPDATE, IF, FLAG_TTL, FLAG_CAS_KEEP_TTL, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
 	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
-	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
-	 "once, even if the request is retried.\n"
+	 "N may be negative. A missing key counts as 0. Without --may-hold the increment is strong.\n"
+	 "It is applied only once, even if the request is retried.\n"
 	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n"
 	 "The key keeps its time to live unless you pass --ttl. With --keep-ttl too, --ttl applies only to a key\n"
 	 "that has none, as a rate limiter needs. With --ttl the value must not have leading zeros.\n",
 	 FLAGS(UPDATE, FLAG_TTL, FLAG_KEEP_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
 	{DATA, "append", "KEY [VALUE | -]", "append to a value and print its new size",
-	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
-	 "request is retried.\n"
+	 "A missing key counts as empty. Without --may-hold the append is strong. It is applied only once,\n"
+	 "even if the request is retried.\n"
 	 "VALUE comes from the command line, from standard input (-) or from --file.\n",
 	 FLAGS(UPDATE, VALUE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
 	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
-	 "Prints -1 if the key never expires. The time is computed with the cluster's clock. The read has\n"
-	 "the level of -c or of its bucket, and is otherwise strong. With --may-hold it needs no quorum.\n"
+	 "Prints -1 if the key never expires. The time is computed with the cluster's clock. The read is\n"
+	 "strong unless you pass -c or --may-hold. Without a quorum it warns, and uses its bucket's level.\n"
 	 "Exit code 3 if the key does not exist.\n",
 	 FLAGS(READ, FLAG_REPLIES, FLAG_MAY_HOLD), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",

@@ -152,36 +152,50 @@ static int64_t ms_left(struct ctl *ctl, const struct kv_item *item)
 	return MAX((int64_t)item->expires_ms - now_ms, INT64_C(0));
 }
 
-/** False also if the buckets cannot be listed. */
-static bool bucket_has_level(struct ctl *ctl)
+/** KV_LEVEL_DEFAULT if the bucket has none, or if the buckets cannot be listed. */
+static enum kv_level level_of_bucket(struct ctl *ctl)
 {
 	struct kv_catalog *catalog;
 
 	/* Only a bucket that was given by its name has been looked up. */
 	if (ctl->policy.level != KV_LEVEL_DEFAULT)
-		return true;
+		return ctl->policy.level;
 
 	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, /* name= */ NULL,
 			   ctl_timeout_ms(ctl), &catalog, NULL) != KV_OK)
-		return false;
+		return KV_LEVEL_DEFAULT;
 
-	bool has_level = false;
-	for (const struct kv_bucket *b = catalog->buckets; b != catalog->buckets + catalog->bucket_count; b++)
-		has_level |= b->number == ctl->args.bucket && b->policy->level != KV_LEVEL_DEFAULT;
+	enum kv_level level = KV_LEVEL_DEFAULT;
+	for (const struct kv_bucket *b = catalog->buckets; b != catalog->buckets + catalog->bucket_count; b++) {
+		if (b->number == ctl->args.bucket)
+			level = b->policy->level;
+	}
 	kv_catalog_free(catalog);
-	return has_level;
+	return level;
 }
 
-/** The level of ttl, where get would have LEVEL. It is strong unless somebody has chosen another. */
-static enum kv_level level_of_ttl(struct ctl *ctl, enum kv_level level)
+/** Unless the user has chosen a level, the read is strong. Only if that fails, a bucket's weaker level applies. *OPTIONS are the last used. */
+static enum kv_status read_for_ttl(struct ctl *ctl, struct kv_options *options, struct kv_item *ret_item,
+				   struct kv_error *err)
 {
-	if (args_given(&ctl->args, FLAG_CONSISTENCY) || ctl->session || args_typed(&ctl->args, FLAG_REPLIES))
-		return level;
+	bool is_chosen =
+		args_given(&ctl->args, FLAG_CONSISTENCY) || ctl->session || args_typed(&ctl->args, FLAG_REPLIES);
+	if (!is_chosen)
+		options->level = ctl->args.may_hold ? KV_LEVEL_AVAILABLE : KV_LEVEL_STRONG;
 
-	if (ctl->args.may_hold)
-		return KV_LEVEL_AVAILABLE;
+	enum kv_status status = kv_get(ctl->client, options, first_key(ctl), ret_item, err);
+	bool lacks_quorum = status == KV_UNAVAILABLE || status == KV_DEADLINE;
+	if (!lacks_quorum || is_chosen || options->level != KV_LEVEL_STRONG)
+		return status;
 
-	return bucket_has_level(ctl) ? KV_LEVEL_DEFAULT : KV_LEVEL_STRONG;
+	enum kv_level level = level_of_bucket(ctl);
+	if (level == KV_LEVEL_DEFAULT || level == KV_LEVEL_STRONG)
+		return status;
+
+	ctl_say(ctl, "warning: a strong read has failed, so this one has the bucket's level and may be stale; "
+		     "-c strong prevents that");
+	options->level = KV_LEVEL_DEFAULT;
+	return kv_get(ctl->client, options, first_key(ctl), ret_item, err);
 }
 
 int cmd_ttl(struct ctl *ctl)
@@ -191,10 +205,9 @@ int cmd_ttl(struct ctl *ctl)
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_options options = ctl_options(ctl);
-	options.level = level_of_ttl(ctl, options.level);
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
-	if (kv_get(ctl->client, &options, first_key(ctl), &item, &err) != KV_OK)
+	if (read_for_ttl(ctl, &options, &item, &err) != KV_OK)
 		return ctl_fail_with_cure(ctl, ctl->operands[0], &err,
 					  options.level == KV_LEVEL_STRONG || options.level == KV_LEVEL_DEFAULT
 						  ? "to read one replica without a quorum, pass --may-hold"

@@ -97,6 +97,8 @@ def commands_that_only_read_have_the_level_of_their_bucket(c):
         for bucket in name, str(number):
             for words in ('ttl', 'k'), ('get', 'k'), ('mget', 'k'), ('do', 'HLEN', 'none'), ('scan', 'k'):
                 c.must(*words, '--bucket', bucket)
+        contains(c.run('ttl', 'k', '--bucket', name)[2], 'may be stale')
+        equal(c.run('ttl', 'k', '--bucket', name, '-c', 'strong', '--timeout', '1s')[0], 5)
     contains(c.run('ttl', 'count0', '--timeout', '1s')[2], '--may-hold')
 
 
