@@ -78,7 +78,7 @@ static const struct rule rules[] = {
 	 check_region_layout},
 	{"ownership.unbalanced", DOCTOR_WARNING, "the fullest node limits the capacity of the cluster",
 	 check_balance},
-	{"shards.unbalanced", DOCTOR_WARNING, "its busiest shards limit the node, while others are idle",
+	{"shards.unbalanced", DOCTOR_NOTE, "its busiest shards limit the node, while others are idle",
 	 check_shards},
 	{"network.slow_start", DOCTOR_NOTE, "large values take further round trips to reach distant nodes",
 	 check_slow_start},

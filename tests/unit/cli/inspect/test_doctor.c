@@ -317,8 +317,8 @@ static void rules_about_shards_and_long_links(void **state)
 	assert_int_equal(d.count, 0);
 
 	nodes[1].shard_partitions_min = 0;
-	assert_found("shards.unbalanced", DOCTOR_WARNING, "n2",
-		     "one of the 4 shards of n2 has 0 of its 64 partitions", "kvctl node weight n2 200");
+	assert_found("shards.unbalanced", DOCTOR_NOTE, "n2", "one of the 4 shards of n2 has 0 of its 64 partitions",
+		     "kvctl node weight n2 200");
 	nodes[0].slow_start_hurts = true;
 	assert_found("network.slow_start", DOCTOR_NOTE, "n1",
 		     "n1 has distant peers, and its kernel restarts TCP's slow start after a pause",
