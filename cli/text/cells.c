@@ -127,10 +127,11 @@ static bool feed_escaped_quote(struct csv_parser *parser, bool open, struct rows
 }
 
 /** Parses LINE, whose escapes stay in the cells. *OPEN: a quoted cell goes on, before and after the line. */
-static bool feed_line(struct rows_table *table, struct csv_parser *parser, struct slice line, bool *open)
+static bool feed_line(struct rows_table *table, struct csv_parser *parser, struct slice line, bool escapes_quotes,
+		      bool *open)
 {
 	for (;;) {
-		size_t size = table->options.escapes == ROWS_YES ? cells_find_escaped_quote(line) : line.size;
+		size_t size = escapes_quotes ? cells_find_escaped_quote(line) : line.size;
 		struct slice part = slice_of(line.data, size);
 		*open ^= cells_count_byte(part, '"') % 2 != 0;
 		if (size == line.size)
@@ -142,22 +143,49 @@ static bool feed_line(struct rows_table *table, struct csv_parser *parser, struc
 	}
 }
 
+static void begin_record(struct rows_table *table, struct csv_parser *parser)
+{
+	csv_init(parser, CSV_OPTIONS);
+	csv_set_delim(parser, table->delimiter);
+	csv_set_space_func(parser, table->padded ? is_blank : is_nothing);
+	csv_set_term_func(parser, is_nothing);
+	csv_set_blk_size(parser, CELL_GROWTH);
+	clear_cells(&table->record);
+}
+
+static bool is_whole_record(struct rows_table *table, struct slice line, bool escapes_quotes)
+{
+	CLEANUP(csv_free) struct csv_parser parser;
+	begin_record(table, &parser);
+
+	bool open = false;
+	return feed_line(table, &parser, line, escapes_quotes, &open) && !open &&
+	       csv_fini(&parser, on_cell, NULL, &table->record) == 0;
+}
+
+/** True if \" is a quote in the record that begins with LINE. It is not where only the other reading is whole, as in "C:\tmp\". */
+static bool escapes_quotes_in(struct rows_table *table, struct slice line)
+{
+	if (table->options.escapes != ROWS_YES)
+		return false;
+
+	return cells_find_escaped_quote(line) == line.size ||
+	       is_whole_record(table, line, /* escapes_quotes= */ true) ||
+	       !is_whole_record(table, line, /* escapes_quotes= */ false);
+}
+
 /** Parses the record that begins with LINE, and takes further lines while a quote is open. */
 static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *input, struct slice line,
 				   struct error *err)
 {
+	bool escapes_quotes = escapes_quotes_in(table, line);
 	CLEANUP(csv_free) struct csv_parser parser;
-	csv_init(&parser, CSV_OPTIONS);
-	csv_set_delim(&parser, table->delimiter);
-	csv_set_space_func(&parser, table->padded ? is_blank : is_nothing);
-	csv_set_term_func(&parser, is_nothing);
-	csv_set_blk_size(&parser, CELL_GROWTH);
-	clear_cells(&table->record);
+	begin_record(table, &parser);
 
 	bool open = false, looks_escaped = false;
 	for (size_t size = 0; size <= ROWS_LINE_SIZE_MAX; size += line.size + 1) {
 		looks_escaped |= table->options.escapes == ROWS_AUTO && cells_find_escaped_quote(line) < line.size;
-		bool good = feed_line(table, &parser, line, &open);
+		bool good = feed_line(table, &parser, line, escapes_quotes, &open);
 		if (good && !open && csv_fini(&parser, on_cell, NULL, &table->record) == 0)
 			return KV_OK;
 		/* After a record of several lines has gone wrong, nobody can tell where the next one begins. */
