@@ -114,7 +114,7 @@ struct conn {
 	usec_t watched_us;
 	struct ilink input_link; /* while its input is charged */
 	usec_t input_us;
-	size_t input_size; /* of its input at that time */
+	size_t input_size, input_held_size; /* of its input at that time; held_size then */
 	struct flow_in flow;
 };
 

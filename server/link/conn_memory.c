@@ -38,6 +38,7 @@ static void restart_time(struct conn *c, usec_t now_us)
 {
 	c->input_us = now_us;
 	c->input_size = size_held(c);
+	c->input_held_size = c->held_size;
 }
 
 static void on_turn(struct workspace *space)
@@ -164,9 +165,10 @@ static void check_input(struct conn *c, usec_t now_us)
 	}
 
 	bool has_advanced = size_held(c) >= c->input_size + (c->space.leads ? 1 : CONN_INPUT_SIZE_MIN);
+	bool has_queued_command = c->held_size > c->input_held_size;
 
 	/* One that keeps whole requests, or the first commands of a transaction, is not slow. */
-	if (has_advanced || conn_is_paused(c) || (c->in.size == 0 && !c->space.leads)) {
+	if (has_advanced || has_queued_command || conn_is_paused(c) || (c->in.size == 0 && !c->space.leads)) {
 		restart_time(c, now_us);
 	} else if (took_us >= CONN_INPUT_US) {
 		stats_add(&c->set->config.stats->connections_timed_out, 1);

@@ -582,6 +582,35 @@ static void a_large_frame_that_does_not_end_in_time_closes(void **state)
 	free(value);
 }
 
+static void queue_command(void)
+{
+	struct conn *c = conn_find(&host->conns, accepted_handle);
+	conn_expect(c, /* expected_size= */ 0, c->held_size + 1);
+}
+
+static void expire_later(void) { conn_set_check_times(&host->conns, UINT64_MAX / 2 + CONN_INPUT_US); }
+
+static void a_transaction_that_queues_commands_is_not_slow(void **state)
+{
+	say_hello();
+	uint8_t *value = xcalloc(1, VALUE_MAX);
+	struct msg put = request(OP_PUT, "k");
+	put.request.value = slice_of(value, VALUE_MAX);
+	CLEANUP(buf_release) struct buf frame = BUF_INIT;
+	encode(&put, &frame);
+	assert_true(wire_send_bytes(&client, frame.data, 100));
+	while (budget_used(&host->budget) < VALUE_MAX)
+		sched_yield();
+
+	on_host(queue_command);
+	on_host(expire);
+	assert_int_equal(stats_get(&host->stats.connections_timed_out), 0);
+
+	on_host(expire_later);
+	assert_true(wire_is_closed(&client));
+	free(value);
+}
+
 static void lower_window(void)
 {
 	conn_request_ended(conn_find(&host->conns, accepted_handle));
@@ -745,6 +774,7 @@ int main(void)
 		host_test(a_stream_that_ends_has_time_to_read_its_replies),
 		host_test(who_says_no_hello_in_time_is_closed),
 		host_test(a_large_frame_that_does_not_end_in_time_closes),
+		host_test(a_transaction_that_queues_commands_is_not_slow),
 		host_test(a_window_that_is_lowered_as_it_opens_stays_closed),
 		host_test(a_value_that_a_lowered_limit_refuses_late_takes_nothing_with_it),
 		host_test(draining_tells_clients_to_go),
