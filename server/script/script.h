@@ -74,7 +74,7 @@ struct script_events {
 	 * REPLY is exactly one well-formed RESP value, borrowed for the call; an error begins with '-'.
 	 */
 	void (*done)(void *data, enum script_outcome outcome, struct slice reply);
-	/** The run has come to take about SIZE bytes in its process, and goes on unless it is cancelled. May be NULL. */
+	/** The run has made its process grow by about SIZE bytes, and goes on unless it is cancelled. May be NULL. */
 	void (*grown)(void *data, size_t size);
 };
 

@@ -58,7 +58,7 @@ struct worker {
 	usec_t first_cpu_us;    /* at the first check of its run; USEC_NEVER before that */
 	usec_t start_cpu_us;    /* before its run, if that may show its script to be quick; otherwise USEC_NEVER */
 	usec_t idle_since_us;
-	size_t charged;                                /* what it keeps between runs */
+	size_t size, charged; /* what it keeps between runs; how much of that it had before its run */
 	struct script_run *bundle[SCRIPT_BUNDLE_RUNS]; /* NULL for a run that was cancelled */
 	uint32_t bundle_next, bundle_count;            /* equal: it has no bundle */
 	char slots[SCRIPT_SLOTS][SCRIPT_SHA_SIZE];     /* the scripts that it has compiled */

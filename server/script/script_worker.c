@@ -4,12 +4,15 @@
 #include "base/klog.h"
 #include "server/script/script_inside.h"
 
+static void charge(struct worker *w) { budget_settle(w->pool->budget, BUDGET_KEPT, &w->charged, w->size); }
+
 struct script_run *script_worker_detach(struct worker *w)
 {
 	struct script_run *run = TAKE_PTR(w->run);
 	if (run)
 		run->worker = NULL;
 	w->idle_since_us = clock_mono_us();
+	charge(w);
 	return run;
 }
 
@@ -33,7 +36,7 @@ struct script_run *script_worker_kill(struct worker *w)
 	ilist_remove(&w->link);
 	ilist_push_back(&pool->dying, &w->link);
 	pool->worker_count--;
-	budget_settle(pool->budget, BUDGET_KEPT, &w->charged, 0);
+	w->size = 0;
 	stats_sub(&pool->stats->script_processes, 1);
 	check_by(pool, clock_mono_us() + SCRIPT_CHECK_US);
 	return script_worker_detach(w);
@@ -172,11 +175,13 @@ static void take_growth(struct worker *w, const struct script_message *m)
 {
 	/* Up to one unit has not been reported, and the allocator adds about half. */
 	size_t size = ((size_t)m->byte + 1) * SCRIPT_GROWTH_SIZE / 2 * 3;
-	budget_settle(w->pool->budget, BUDGET_KEPT, &w->charged,
-		      MAX(w->charged, MIN(size, (size_t)SCRIPT_KEPT_SIZE_MAX)));
+	w->size = MAX(w->size, MIN(size, (size_t)SCRIPT_KEPT_SIZE_MAX));
 
-	if (w->run && w->run->events->grown)
-		w->run->events->grown(w->run->data, size);
+	/* The run answers for what the process did not have before. */
+	if (!w->run)
+		charge(w);
+	else if (size > w->charged && w->run->events->grown)
+		w->run->events->grown(w->run->data, size - w->charged);
 }
 
 static bool retires(const struct worker *w, const struct script_message *done)
@@ -184,7 +189,7 @@ static bool retires(const struct worker *w, const struct script_message *done)
 	if (w->slow || (done->byte & SCRIPT_FLAG_RETIRE))
 		return true;
 
-	return w->charged > SCRIPT_PROCESS_SIZE && budget_is_full(w->pool->budget, /* size= */ 0);
+	return w->size > SCRIPT_PROCESS_SIZE && budget_is_full(w->pool->budget, /* size= */ 0);
 }
 
 static void take_done(struct worker *w, const struct script_message *m)
@@ -281,7 +286,8 @@ struct worker *script_worker_start(struct script_pool *pool, struct slice user)
 	buf_append_slice(&w->user, user);
 	ilist_push_front(&pool->workers, &w->link);
 	pool->worker_count++;
-	budget_settle(pool->budget, BUDGET_KEPT, &w->charged, SCRIPT_PROCESS_SIZE);
+	w->size = SCRIPT_PROCESS_SIZE;
+	charge(w);
 	stats_add(&pool->stats->script_processes, 1);
 	stats_add(&pool->stats->script_process_starts, 1);
 	return w;
