@@ -23,27 +23,55 @@ uint64_t memory_bound_size(const struct memory_bound *b, const struct budget *bu
 	return b->fixed_size + budget_limit(budget) + b->margin_size;
 }
 
-void memory_bound_enforce(struct memory_bound *b, struct budget *budget, usec_t now_us)
+static bool is_calm(const struct budget *budget)
 {
-	/* Without requests that hold much, the size changes slowly. */
-	if (now_us < b->due_us && budget_used(budget) < BOUND_CALM_SIZE + budget_held(budget, BUDGET_KEPT))
-		return;
-	b->due_us = now_us + BOUND_CALM_US;
+	return budget_used(budget) < BOUND_CALM_SIZE + budget_held(budget, BUDGET_KEPT);
+}
+
+static bool is_tight(const struct memory_bound *b) { return b->tight_until_us != 0; }
+
+/** The node has RESIDENT_SIZE while requests hold nothing. Unless it is tight, some of that may be freed memory. */
+static void note_surplus(struct memory_bound *b, uint64_t resident_size)
+{
+	uint64_t size = resident_size - MIN(resident_size, b->fixed_size);
+	b->surplus_size = is_tight(b) ? size : MIN(b->surplus_size, size);
+}
+
+/** The bound moves up by the surplus, as far as the machine has room. */
+static uint64_t ceiling_size(const struct memory_bound *b, const struct budget *budget)
+{
+	uint64_t bound_size = memory_bound_size(b, budget);
+	return MIN(bound_size + b->surplus_size, MAX(b->machine_size, bound_size));
+}
+
+void memory_bound_judge(struct memory_bound *b, struct budget *budget, uint64_t resident_size, usec_t now_us)
+{
+	if (is_calm(budget))
+		note_surplus(b, resident_size);
 
 	/* Script processes are not in the resident size. */
-	uint64_t size = process_private_size() + budget_held(budget, BUDGET_KEPT);
-	bool is_near = size > memory_bound_size(b, budget) - b->margin_size / 2;
+	uint64_t size = resident_size + budget_held(budget, BUDGET_KEPT);
+	bool is_near = size > ceiling_size(b, budget) - b->margin_size / 2;
 
 	/* Large values can leave a hundred MiB behind between two calls. */
 	bool grows_fast = size > b->fixed_size && budget_used(budget) > budget_limit(budget) / 8;
 
-	bool was_tight = b->tight_until_us != 0;
+	budget->is_overdrawn = is_near && is_tight(b);
 	if (is_near || grows_fast)
 		b->tight_until_us = now_us + BOUND_TIGHT_US;
 	else if (now_us >= b->tight_until_us)
 		b->tight_until_us = 0;
+}
 
-	if (was_tight != (b->tight_until_us != 0))
+void memory_bound_enforce(struct memory_bound *b, struct budget *budget, usec_t now_us)
+{
+	/* Without requests that hold much, the size changes slowly. */
+	if (now_us < b->due_us && is_calm(budget))
+		return;
+	b->due_us = now_us + BOUND_CALM_US;
+
+	bool was_tight = is_tight(b);
+	memory_bound_judge(b, budget, process_private_size(), now_us);
+	if (was_tight != is_tight(b))
 		shard_memory_keep_freed(/* keeps= */ was_tight);
-	budget->is_overdrawn = is_near && was_tight;
 }

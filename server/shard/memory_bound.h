@@ -5,6 +5,9 @@
  * The problem: the account (server/sys/budget.h) knows what the node holds, but not what the allocator keeps of freed memory, or what
  * RocksDB takes beyond its settings. So the resident size is measured too. Freed memory is returned at once when the bound comes near,
  * and if that is not enough, the account shrinks.
+ *
+ * What the node needs while requests hold nothing, such as the indexes of much data, is its surplus. To slow requests down would not
+ * free that, so the backstop allows for it where the machine has room.
  */
 #ifndef KV_SERVER_MEMORY_BOUND_H
 #define KV_SERVER_MEMORY_BOUND_H
@@ -33,6 +36,7 @@ struct memory_bound {
 
 	usec_t due_us;
 	usec_t tight_until_us; /* freed memory is not kept; 0: it is */
+	uint64_t surplus_size; /* above fixed_size */
 };
 
 struct memory_bound memory_bound_of(const struct config *config);
@@ -42,5 +46,8 @@ uint64_t memory_bound_size(const struct memory_bound *b, const struct budget *bu
 
 /** The backstop. One thread calls this several times a second. */
 void memory_bound_enforce(struct memory_bound *b, struct budget *budget, usec_t now_us);
+
+/** Its decision, for a process of RESIDENT_SIZE. It changes only B and BUDGET. */
+void memory_bound_judge(struct memory_bound *b, struct budget *budget, uint64_t resident_size, usec_t now_us);
 
 #endif
