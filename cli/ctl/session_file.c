@@ -37,7 +37,7 @@ enum kv_status session_file_load(const char *path, struct kv_session *session, s
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 && errno == ENOENT)
-		return kv_session_import(session, kv_slice_of(NULL, 0), NULL); /* so that it is fit for a token */
+		return KV_OK;
 	if (fd < 0)
 		return io_error(err, path);
 

@@ -47,6 +47,7 @@ enum kv_status engine_init(struct engine *e, const struct kv_config *config, str
 	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));
 	e->hedge_budget = e->budget;
 	e->session = kv_session_new();
+	e->session->is_private = true;
 	locality_init(&e->locality, config);
 	init_lists(e);
 	pthread_mutex_init(&e->lock, NULL);

@@ -84,7 +84,7 @@ size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_
 {
 	pthread_mutex_lock(session->lock);
 	size_t size = session_memory_ask_in_batch(&session->memory, key_hash, is_bound,
-						  session->travels ? batch_size : 1, token);
+						  session->is_private ? 1 : batch_size, token);
 	*ret_since = is_bound ? session->memory.evictions : SESSION_SINCE_EVER;
 	pthread_mutex_unlock(session->lock);
 	return size;
@@ -109,7 +109,6 @@ bool session_absorb(struct kv_session *session, struct slice token, uint64_t sin
 size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TOKEN_SIZE_MAX])
 {
 	pthread_mutex_lock(session->lock);
-	session->travels = true;
 	size_t size = session_memory_export(&session->memory, token);
 	pthread_mutex_unlock(session->lock);
 	return size;
@@ -118,7 +117,6 @@ size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TO
 enum kv_status kv_session_import(struct kv_session *session, struct kv_slice token, struct kv_error *err)
 {
 	pthread_mutex_lock(session->lock);
-	session->travels = true;
 	bool is_token = session_memory_import(&session->memory, slice_in(token));
 	pthread_mutex_unlock(session->lock);
 

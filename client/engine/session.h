@@ -19,7 +19,7 @@ _Static_assert(KV_SESSION_TOKEN_SIZE_MAX == SESSION_TOKEN_SIZE_MAX, "the public 
 struct kv_session {
 	atomic_uint refs;
 	pthread_mutex_t *lock; /* shared with other sessions */
-	bool travels;          /* it has been imported or exported */
+	bool is_private;       /* a client's own, which cannot be exported */
 	struct session_memory memory;
 };
 
@@ -28,7 +28,7 @@ struct kv_session *session_ref(struct kv_session *session);
 /** NULL is allowed. */
 void session_unref(struct kv_session *session);
 
-/** session_memory_ask_in_batch. A session that does not travel keeps any batch in its reserve, so its size does not matter. *RET_SINCE is for session_absorb with the response. */
+/** session_memory_ask_in_batch. A private session keeps any batch in its reserve, so its size does not matter. *RET_SINCE is for session_absorb with the response. */
 size_t session_key_token(struct kv_session *session, uint64_t key_hash, bool is_bound, size_t batch_size,
 			 uint8_t token[SESSION_ASK_SIZE], uint64_t *ret_since);
 

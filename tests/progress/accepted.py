@@ -26,7 +26,7 @@ def reads_just_after_a_restart(program, job, difference):
 
 
 def exports_more_than_a_token_lists(program, job, difference):
-    return job.session == 'token' and job.form == 'batch' and job.width > 128 and program.rtt_ms < 10
+    return job.session != 'none' and job.form == 'batch' and job.width > 128 and program.rtt_ms < 10
 
 
 ACCEPTED = [

@@ -665,8 +665,8 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item);
  * replicas instead. For a key that the session has evicted, the nearest replica answers if it can show that it has all
  * that the session saw. Otherwise the read needs a quorum, and every replica that may have the only copy of that.
  *
- * A token has no room for a batch of more than 128 keys. So in a session that has been imported or exported, such a batch
- * waits for a nearby quorum, and the token outlasts a crash just after it. Import an empty token to have that from the start.
+ * A token has no room for a batch of more than 128 keys. So in a session from kv_session_new, such a batch waits for a
+ * nearby quorum, and the token outlasts a crash just after it.
  *
  * Each client has its own session, which it uses at that level if the options name none. Sessions are thread-safe.
  */

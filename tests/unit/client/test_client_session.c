@@ -46,19 +46,13 @@ static bool batch_prefers_quorum(struct kv_session *s, size_t batch_size)
 
 static void only_a_batch_that_a_token_cannot_list_waits_for_a_quorum(void **state)
 {
-	for (int imports = 0; imports <= 1; imports++) {
-		struct kv_session *s = kv_session_new();
-		uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
-		assert_false(batch_prefers_quorum(s, 1000));
+	struct kv_session *s = kv_session_new();
+	assert_false(batch_prefers_quorum(s, SESSION_BATCH_LARGE));
+	assert_true(batch_prefers_quorum(s, SESSION_BATCH_LARGE + 1));
 
-		if (imports)
-			assert_int_equal(kv_session_import(s, kv_slice_of(NULL, 0), NULL), KV_OK);
-		else
-			kv_session_export(s, token);
-		assert_false(batch_prefers_quorum(s, SESSION_BATCH_LARGE));
-		assert_true(batch_prefers_quorum(s, SESSION_BATCH_LARGE + 1));
-		kv_session_free(s);
-	}
+	s->is_private = true;
+	assert_false(batch_prefers_quorum(s, 1000));
+	kv_session_free(s);
 }
 
 static void a_key_keeps_the_newest_version_seen(void **state)
