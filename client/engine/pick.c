@@ -127,6 +127,26 @@ static bool is_within(const struct link *link, usec_t radius_us)
 	return radius_us == DISTANCE_UNKNOWN || distance_us(link) <= radius_us;
 }
 
+/** True if no node passes R on to a near region (op_delegate.h, txn/delegate.h), so rivals meet only if their clients agree. */
+static bool needs_common_coordinator(const struct request *r)
+{
+	return r->msg.opcode == OP_TXN || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
+}
+
+/** Puts replicas of other regions last until they are connected, and connects to the near ones meanwhile. */
+static void prefer_reached(struct engine *e, node_id *row, uint32_t count, usec_t now_us)
+{
+	uint32_t reached = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct link *link = e->route.links[row[i]];
+		if (!link || !locality_is_remote(&e->locality, link) || link_is_open(link))
+			reached |= 1u << i;
+		else if (reached == 0 && (!e->links.spread || distance_us(link) == 0))
+			link_reach(link, now_us);
+	}
+	route_prefer(row, count, reached);
+}
+
 static struct link *pick_of_row(const struct request *r, usec_t now_us, enum link_health worst)
 {
 	const struct route *route = &r->engine->route;
@@ -139,8 +159,11 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 	if (!wants_coordinator(r))
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
 
-	/* A firewall may hide other regions, however near. The nodes bring the rivals of several regions together. */
-	route_prefer_region(route->map, r->engine->locality.region, row, count);
+	/* A firewall may hide other regions, however near, so no request waits for a connection to one. */
+	if (needs_common_coordinator(r))
+		prefer_reached(r->engine, row, count, now_us);
+	else
+		route_prefer_region(route->map, r->engine->locality.region, row, count);
 
 	struct link *links[ROW_MAX] = {0};
 	for (uint32_t i = 0; i < count; i++)

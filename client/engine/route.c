@@ -51,7 +51,7 @@ uint32_t route_row(const struct map_desc *map, uint16_t partition, node_id ret_r
 }
 
 /** Moves the nodes whose positions are in PREFERRED, one bit each, to the front. */
-static void move_to_front(node_id *row, uint32_t count, uint32_t preferred)
+void route_prefer(node_id *row, uint32_t count, uint32_t preferred)
 {
 	KV_ASSERT(count <= ROW_MAX);
 	node_id others[ROW_MAX];
@@ -75,7 +75,7 @@ void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *ro
 		if (row[i] < map->node_count && slice_equal(map->nodes[row[i]].zone, slice_str(zone)))
 			preferred |= 1u << i;
 	}
-	move_to_front(row, count, preferred);
+	route_prefer(row, count, preferred);
 }
 
 void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *row, uint32_t count)
@@ -88,7 +88,7 @@ void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *r
 		if (row[i] < map->node_count && region_id(map->nodes[row[i]].region) == region)
 			preferred |= 1u << i;
 	}
-	move_to_front(row, count, preferred);
+	route_prefer(row, count, preferred);
 }
 
 uint32_t route_find_node(const struct map_desc *map, const char *text, node_id *ret)

@@ -129,6 +129,14 @@ enum kv_status cluster_form(struct cluster *c, unsigned from, unsigned partition
 	spec.replicas = MIN(c->count, 3u);
 	spec.peer_addresses = addresses;
 	spec.address_count = c->count;
+
+	struct kv_region_spec regions[CLUSTER_NODES_MAX];
+	for (unsigned i = 0; i < c->count && c->nodes[i].region; i++) {
+		regions[i] = (struct kv_region_spec){.name = c->nodes[i].region, .replicas = 1};
+		spec.replicas = 0;
+		spec.regions = regions;
+		spec.region_count++;
+	}
 	return kv_cluster_init(c->client, c->nodes[from].client, &spec, harness_ms(FORM_MS), err);
 }
 

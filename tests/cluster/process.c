@@ -57,13 +57,14 @@ static void write_config(const struct process *p)
 	FILE *file = fopen(p->config, "we");
 	assert_non_null(file);
 	fprintf(file,
-		"node: {name: %s, data_dir: \"%s\"}\n"
+		"node: {name: %s, data_dir: \"%s\"%s%s}\n"
 		"listen: {client: \"127.0.0.1:0\", peer: \"%s\", http: \"127.0.0.1:0\"}\n"
 		"shards: %u\n"
 		"storage: {cache_size: 8MiB, write_buffer_size: 8MiB}\n"
 		"test: {wall_offset_ms: %" PRId64 ", compare_interval: %ums}\n"
 		"%s",
-		p->name, p->data_dir, p->listen_peer ? p->listen_peer : "127.0.0.1:0", p->shards, p->wall_offset_ms,
+		p->name, p->data_dir, p->region ? ", region: " : "", p->region ? p->region : "",
+		p->listen_peer ? p->listen_peer : "127.0.0.1:0", p->shards, p->wall_offset_ms,
 		p->compare_ms ? p->compare_ms : 60000, p->settings ? p->settings : "");
 	if (p->advertise_client)
 		fprintf(file, "advertise: {client: \"%s\", peer: \"%s\"}\n", p->advertise_client,
