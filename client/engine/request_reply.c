@@ -281,6 +281,9 @@ static bool wait_for_busy_node(struct request *r, struct link *from, const struc
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
+	if (a->in_doubt && !r->maybe_applied && r->msg.opcode == OP_UPDATE && !request_is_recoverable(r))
+		r->keeper = from;
+
 	if (rejoin_chain(r, a) || ask_to_hold(r, from, a) || take_detour(r, from, a))
 		return;
 	request_follow_quorum(r);
@@ -331,6 +334,24 @@ static bool pass_empty_node(struct request *r, struct link *from)
 	return true;
 }
 
+/** Another node has found the update applied, but only the node that left it in doubt may still have its value. True if that is asked. */
+static bool return_to_keeper(struct request *r, const struct link *from)
+{
+	if (!r->keeper || r->keeper == from || !r->reply->msg.result.update.lost)
+		return false;
+
+	/* That the update was applied is worth knowing, so it is not risked for a node in trouble or with little time. */
+	if (!request_has_default_timeout(r) || !link_is_open(r->keeper) ||
+	    link_health(r->keeper, clock_mono_us()) == LINK_FAILING)
+		return false;
+
+	request_begin_round(r);
+	r->prefer = TAKE_PTR(r->keeper);
+	r->tries = 0;
+	request_make_ready(r);
+	return true;
+}
+
 void request_answered(struct link_try *t, struct reply *reply)
 {
 	struct request *r = request_of(t);
@@ -369,7 +390,7 @@ void request_take_answer(struct request *r)
 	    reply->msg.epoch < e->heard_epoch)
 		a = (struct answer){.status = KV_NOT_READY,
 				    .message = slice_str("the node has an old cluster map")};
-	if (a.status == KV_OK && pass_empty_node(r, from))
+	if (a.status == KV_OK && (pass_empty_node(r, from) || return_to_keeper(r, from)))
 		return;
 	if (!value_is_whole(&reply->msg))
 		a = (struct answer){.status = KV_CORRUPT,

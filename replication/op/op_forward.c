@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/op/local.h"
 #include "replication/op/op_trace.h"
+#include "replication/op/paxos/retry_response.h"
 #include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 #include "replication/peers/peers_limits.h"
@@ -135,6 +136,7 @@ static void forward_on_answer(struct node_core *core, struct op *op, uint32_t po
 	struct msg *reply = op_result(core, op, m->result.status);
 	reply->result = m->result;
 	op->relayed = true;
+	retry_response_restore(core, op, reply);
 
 	bool is_repeat = op->class == &op_forward_class && op->paxos.attempt_open;
 	if (is_repeat) /* the first replica may have applied it */

@@ -369,6 +369,7 @@ NAMED.update({
     'collision_behind_refused_ballots': plain_seed(7012),
     'rate_limit_meets_a_retry': plain_seed(7256),
     'pop_outlasts_its_try': plain_seed(7275),
+    'pop_returns_to_a_stalled_node': plain_seed(7275)._replace(seed=1),
     'timeout_of_a_try_is_not_the_calls': plain_seed(7438),
     'ping_passes_a_full_window': plain_seed(7438)._replace(seed=815, victim=1, fault_at_ms=263),
     'latency_outgrows_the_timeout': plain_seed(8203),

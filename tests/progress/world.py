@@ -39,7 +39,7 @@ def stay_on_this_processor():
 
 
 def keep_logs(home, target):
-    shutil.copytree(home, target, dirs_exist_ok=True, ignore=shutil.ignore_patterns('data', 'switch', '7*'))
+    shutil.copytree(home, target, dirs_exist_ok=True, ignore=shutil.ignore_patterns('data', 'switch', '[0-9]*'))
 
 
 class Machine(Host):

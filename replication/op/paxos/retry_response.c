@@ -193,6 +193,12 @@ static bool from_notes(struct node_core *core, const struct op *op, struct versi
 	return true;
 }
 
+void retry_response_restore(struct node_core *core, const struct op *op, struct msg *m)
+{
+	if (op->opcode == OP_UPDATE && m->result.status == KV_OK && m->result.update.lost)
+		from_notes(core, op, m->result.version, m);
+}
+
 /** Takes the value from the greatest record, if ATTEMPT wrote it. */
 static void from_record(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {

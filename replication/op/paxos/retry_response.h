@@ -58,4 +58,7 @@ void retry_responses_sweep(struct kept_responses *kept, usec_t now_us);
 void retry_response_fill(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
 			 struct msg *m);
 
+/** M is another node's response to OP. Puts a lost value back if this core made the attempt, before its disk stalled for example. */
+void retry_response_restore(struct node_core *core, const struct op *op, struct msg *m);
+
 #endif
