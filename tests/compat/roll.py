@@ -27,7 +27,7 @@ class Writer:
     def __init__(self, ctl, name, kvctl):
         self.ctl = copy.copy(ctl)
         self.ctl.kvctl = kvctl
-        self.name, self.stops, self.rounds = name, False, 0
+        self.name, self.levels, self.stops, self.rounds = name, LEVELS, False, 0
         self.present, self.deleted, self.sums, self.doubts = {}, [], [], 0
 
     def ask(self, *words):
@@ -36,7 +36,7 @@ class Writer:
     def write(self):
         for number in itertools.takewhile(lambda _: not self.stops, itertools.count()):
             key, doomed = f'{self.name}/{number}', f'{self.name}/doomed{number}'
-            stored = self.ask('put', key, str(number), *LEVELS[number % len(LEVELS)])[0] == 0
+            stored = self.ask('put', key, str(number), *self.levels[number % len(self.levels)])[0] == 0
             if stored:
                 self.present[key] = str(number)
             if all(self.ask(*words, '-c', 'strong')[0] == 0 for words in (['put', doomed, 'x'], ['del', doomed])):

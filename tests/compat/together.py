@@ -16,9 +16,9 @@ from builds import ROOT
 
 # The longest come first, so that none is left to run alone at the end.
 PROGRAMS = ('stored expiring held rolling leftovers programs archives locks encrypted channels typed deletions '
-            'offers local_quorums').split()
+            'offers local_quorums rolling_regions').split()
 # The others open the data directories, held writes, backups, exports and archives of every release.
-SHORTENED = 'rolling programs locks encrypted channels local_quorums'.split()
+SHORTENED = 'rolling programs locks encrypted channels local_quorums rolling_regions'.split()
 AT_ONCE = 4
 
 

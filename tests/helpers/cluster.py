@@ -46,9 +46,10 @@ def own_network():
 class Cluster:
     """Three nodes in a temporary directory, stopped and removed on leaving."""
 
-    def __init__(self, kvctl, kvd, nodes=3, partitions=16):
+    def __init__(self, kvctl, kvd, nodes=3, partitions=16, regions=None):
         own_network()
         self.kvctl, self.nodes, self.partitions = os.path.abspath(kvctl), nodes, partitions
+        self.regions = regions  # such as east=3,west=3, in place of NODES
         self.base = tempfile.mkdtemp(prefix='kvctl-test-')
         self.dir = os.path.join(self.base, 'cluster')
         self.environment = dict(os.environ)
@@ -58,7 +59,8 @@ class Cluster:
     def __enter__(self):
         # Whoever ends a test that takes too long leaves no nodes behind: they are not its children.
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-        self.must('dev', 'up', str(self.nodes), '--dir', self.dir, '--partitions', str(self.partitions))
+        layout = ['--regions', self.regions] if self.regions else [str(self.nodes)]
+        self.must('dev', 'up', *layout, '--dir', self.dir, '--partitions', str(self.partitions))
         self.find_nodes()
         return self
 
