@@ -34,6 +34,7 @@ READS, SCANS, WRITES = ('get', 'mget', 'hget', 'scan', 'unordered'), ('scan', 'u
 NODES = 'n1', 'n2', 'n3'
 BUCKETS = {'plain': (2, []), 'bucket:majority': (3, ['--replies', 'majority']),
            'bucket:all': (4, ['--replies', 'all']), 'available': (5, ['-c', 'available'])}
+UNAVAILABLE = 5  # kvctl's exit code
 OWN_BUCKETS = 1000  # and up, for Redis scans of a whole bucket, which would repair the keys of other cells
 
 # Who has the write of each key of a cell, with its coordinator first. A read of one key takes the first.
@@ -336,6 +337,14 @@ def stop(c, nodes):
         rows = json.loads(get(c, node, '/status.json')[1])['nodes']
         return {row['name'] for row in rows if row['liveness'] == 'down'}
     wait_for('the others to notice', lambda: all(down_for(node) == set(nodes) for node in c.processes), PATIENCE)
+
+    # That page shows one shard's verdict. A shard that has not noticed yet would leave a write in doubt.
+    def wait_for_refusal(tag):
+        acks = 'all' if len(nodes) == 1 else 'majority'
+        put = 'put', f'{{{tag}}}', 'x', '--bucket', str(OWN_BUCKETS - 1), '--acks', acks
+        wait_for('every shard to notice', lambda: c.run(*put, '--timeout', '2s')[0] == UNAVAILABLE, PATIENCE)
+    if nodes:
+        together([functools.partial(wait_for_refusal, tag) for tag in range(16)])
 
 
 def run_all(c, trials, only_waiting):

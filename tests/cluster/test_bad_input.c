@@ -47,7 +47,7 @@ static int setup(void **state)
 	struct kv_options strong = KV_OPTIONS_INIT;
 	strong.level = KV_LEVEL_STRONG;
 	/* With two threads what comes in at one is decoded again by the other. */
-	cluster = cluster_new(&(struct cluster_options){.shards = 2});
+	cluster = cluster_new(&(struct cluster_options){.shards = 2, .settings = "limits: {memory: 128MiB}\n"});
 	for (unsigned i = 0; i < KEPT; i++) {
 		char key[32];
 		struct kv_slice name = kept_key(i, key);

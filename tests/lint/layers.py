@@ -65,6 +65,7 @@ PROJECT = {
     # Runs the workload of kvctl verify, so that it can wait for progress between faults.
     'tests/cluster/test_transfers.c': ['base/*', 'verify/*', 'kv/*', 'tests/cluster/*', 'cli/verify/verify_transfers.h'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.
+    'tests/cluster/regions/test_near_regions.c': ['kv/*', 'tests/cluster/*', 'replication/model/version.h'],
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
     'tests/cluster/list_kinds.c': ['base/*', 'storage/store_rocks.h', 'tests/support/live_rows.h'],
     'tests/cluster/plant.c': ['base/*', 'schema/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
