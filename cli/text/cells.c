@@ -163,15 +163,33 @@ static bool is_whole_record(struct rows_table *table, struct slice line, bool es
 	       csv_fini(&parser, on_cell, NULL, &table->record) == 0;
 }
 
-/** True if \" is a quote in the record that begins with LINE. It is not where only the other reading is whole, as in "C:\tmp\". */
+/** Some cell of the record ends with a backslash that escapes nothing. True if such a cell is to be stored. */
+static bool stores_open_escape(const struct rows_table *table)
+{
+	if (table->options.row_as_json)
+		return true;
+
+	for (size_t column = 0; column < ROWS_COLUMN_COUNT; column++) {
+		struct slice cell = cells_at(&table->record, table->places[column]);
+		size_t count = 0;
+		while (count < cell.size && cell.data[cell.size - 1 - count] == '\\')
+			count++;
+		if (count % 2 != 0)
+			return true;
+	}
+	return false;
+}
+
+/** True if \" is a quote in the record that begins with LINE. It is not where only the other reading works, as with "C:\tmp\" in an ignored column. */
 static bool escapes_quotes_in(struct rows_table *table, struct slice line)
 {
 	if (table->options.escapes != ROWS_YES)
 		return false;
 
-	return cells_find_escaped_quote(line) == line.size ||
-	       is_whole_record(table, line, /* escapes_quotes= */ true) ||
-	       !is_whole_record(table, line, /* escapes_quotes= */ false);
+	if (cells_find_escaped_quote(line) == line.size || is_whole_record(table, line, /* escapes_quotes= */ true))
+		return true;
+
+	return !is_whole_record(table, line, /* escapes_quotes= */ false) || stores_open_escape(table);
 }
 
 /** Parses the record that begins with LINE, and takes further lines while a quote is open. */

@@ -190,7 +190,8 @@ def quotes_with_backslashes_are_noticed_and_can_be_read(c):
         writer.writerows([('key', 'value'), *values.items()])
         check(c, name, text.getvalue(), values, '--escapes', 'yes', '--header', 'yes', '--quotes', 'yes')
 
-    check(c, 'a.csv', 'key,value,dir\na,1,"C:\\tmp\\"\nb,2,"D:\\"\n', {'a': '1', 'b': '2'}, '--escapes', 'yes')
+    check(c, 'a.csv', 'key,value,dir\na,1,"C:\\tmp\\"\nb,2,"D:\\"\n', {'a': '1', 'b': '2'}, '--escapes', 'yes',
+          says=['not stored: "dir"'])
 
     for cell in r'the \"large\" one', r'D:\\carts':
         check(c, 'a.csv', f'key,value\na,{cell}\n', {'a': cell}, says=['line 2', '--escapes yes'])
