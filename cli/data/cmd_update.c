@@ -174,7 +174,7 @@ static enum kv_level level_of_bucket(struct ctl *ctl)
 	return level;
 }
 
-/** Unless the user has chosen a level, the read is strong. Only if that fails, a bucket's weaker level applies. *OPTIONS are the last used. */
+/** Unless the user has chosen a level, the read is strong. Only without a quorum, a bucket's weaker level applies. *OPTIONS are the last used. */
 static enum kv_status read_for_ttl(struct ctl *ctl, struct kv_options *options, struct kv_item *ret_item,
 				   struct kv_error *err)
 {
@@ -184,8 +184,7 @@ static enum kv_status read_for_ttl(struct ctl *ctl, struct kv_options *options, 
 		options->level = ctl->args.may_hold ? KV_LEVEL_AVAILABLE : KV_LEVEL_STRONG;
 
 	enum kv_status status = kv_get(ctl->client, options, first_key(ctl), ret_item, err);
-	bool lacks_quorum = status == KV_UNAVAILABLE || status == KV_DEADLINE;
-	if (!lacks_quorum || is_chosen || options->level != KV_LEVEL_STRONG)
+	if (status != KV_UNAVAILABLE || is_chosen || options->level != KV_LEVEL_STRONG)
 		return status;
 
 	enum kv_level level = level_of_bucket(ctl);
@@ -195,6 +194,7 @@ static enum kv_status read_for_ttl(struct ctl *ctl, struct kv_options *options, 
 	ctl_say(ctl, "warning: a strong read has failed, so this one has the bucket's level and may be stale; "
 		     "-c strong prevents that");
 	options->level = KV_LEVEL_DEFAULT;
+	kv_item_release(ret_item);
 	return kv_get(ctl->client, options, first_key(ctl), ret_item, err);
 }
 
