@@ -30,7 +30,7 @@ static bool is_eligible(const struct request *r, const struct link *link)
 	       !locality_bars(r, link);
 }
 
-/** Strong writes that build on what is there meet their rivals at their region's first replica, whatever its zone. */
+/** Strong writes that build on what is there meet their rivals at the first replica that suits, whatever its zone. */
 static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
@@ -130,6 +130,9 @@ static bool is_within(const struct link *link, usec_t radius_us)
 /** True if no node passes R on to a near region (op_delegate.h, txn/delegate.h), so rivals meet only if their clients agree. */
 static bool needs_common_coordinator(const struct request *r)
 {
+	if (!wants_coordinator(r))
+		return false;
+
 	return r->msg.opcode == OP_TXN || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
 }
 

@@ -91,6 +91,7 @@ struct request {
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
 	const atomic_bool *cancelled; /* a poll: see engine_cancel_polls; NULL: never */
 	struct link *prefer;          /* go here first; cleared when used */
+	struct reply *applied;        /* owned: the outcome, should the keeper not return the value; NULL: none */
 	struct link *keeper;          /* has left the update in doubt, and so keeps what it returns; NULL: none */
 	uint16_t partition;           /* TARGET_ROW */
 	node_id node;                 /* TARGET_NODE */

@@ -337,14 +337,18 @@ static bool pass_empty_node(struct request *r, struct link *from)
 /** Another node has found the update applied, but only the node that left it in doubt may still have its value. True if that is asked. */
 static bool return_to_keeper(struct request *r, const struct link *from)
 {
-	if (!r->keeper || r->keeper == from || !r->reply->msg.result.update.lost)
+	if (!r->keeper || r->keeper == from || r->applied || !r->reply->msg.result.update.lost)
 		return false;
 
-	/* That the update was applied is worth knowing, so it is not risked for a node in trouble or with little time. */
-	if (!request_has_default_timeout(r) || !link_is_open(r->keeper) ||
-	    link_health(r->keeper, clock_mono_us()) == LINK_FAILING)
+	/* The later writes of a chain have their answers, and wait for this one. */
+	if (r->seat.chain)
 		return false;
 
+	/* The value is not worth a long wait. */
+	if (!link_is_open(r->keeper) || link_health(r->keeper, clock_mono_us()) == LINK_FAILING)
+		return false;
+
+	r->applied = TAKE_PTR(r->reply);
 	request_begin_round(r);
 	r->prefer = TAKE_PTR(r->keeper);
 	r->tries = 0;
