@@ -39,10 +39,11 @@ STORIES = [
     ('a_restarted_node_reads_its_own_copies_beside_two_dead_nodes', 5, TWO_OF_FIVE_DOWN._replace(
         jobs=(Job(rounds=100, keys=100, filled=100, in_order=1, level='eventual', start_ms=12_000),))),
 
-    *((f'a_large_batch_of_{mix}s_in_a_session_waits_for_no_other_zone', 8, Program(rtt_ms=8, zoned=1, jobs=(
-        Job(mix, 'batch', width=200, rounds=10, pause_ms=50, keys=200, filled=200, level='session',
-            session='fresh'),)))
-      for mix in ('put', 'get')),
+    # The client's own session never becomes a token, and a token can list 128 keys.
+    *((f'a_batch_of_{width}_{mix}s_in_a_session_waits_for_no_other_zone', 8, Program(rtt_ms=8, zoned=1, jobs=(
+        Job(mix, 'batch', width=width, rounds=10, pause_ms=50, keys=width, filled=width, level='session',
+            session=session),)))
+      for mix in ('put', 'get') for width, session in ((128, 'fresh'), (200, 'none'))),
 
     ('the_nearest_replica_serves_the_keys_that_a_token_has_forgotten', 5, Program(rtt_ms=80, zoned=1, jobs=(
         Job(rounds=600, keys=200, filled=200, in_order=1, level='session', session='token'),))),
