@@ -301,6 +301,8 @@ struct sim_host *sim_host_of(struct sim_node *n, void (*close_all)(struct sim_ho
 	h->node = n;
 	bool is_scarce = rng_chance(&n->sim->disk_rng, SCARCE_PPM);
 	budget_init(&h->budget, is_scarce ? MEMORY_TRIFLE_SIZE : MEMORY_SIZE);
+	h->kept_size = is_scarce && n->index % 2 == 0 ? MEMORY_TRIFLE_SIZE / 8 * 7 : 0;
+	budget_charge(&h->budget, BUDGET_KEPT, h->kept_size);
 	h->claims = resp_claims_new();
 	h->delay_ppm = rates_ppm[rng_below(rng_of(h), ARRAY_SIZE(rates_ppm))];
 	h->stall_ppm = rates_ppm[rng_below(rng_of(h), ARRAY_SIZE(rates_ppm))] / 4;
@@ -340,7 +342,7 @@ void sim_host_stop(struct sim_node *n)
 		sim_timer_cancel(&s->later);
 		sim_timer_cancel(&s->memory);
 	}
-	if (budget_used(&h->budget) != 0)
+	if (budget_used(&h->budget) != h->kept_size)
 		verdict_fail(&n->sim->verdict, "leftovers", UINT32_MAX,
 			     "the port of node %u ended without returning its memory", n->index);
 	resp_claims_free(h->claims);
@@ -357,7 +359,7 @@ bool sim_host_is_idle(const struct sim_node *n)
 		    memcmp(e->writers, no_writers, sizeof no_writers) != 0)
 			return false;
 	}
-	return !h || budget_used(&h->budget) == 0;
+	return !h || budget_used(&h->budget) == h->kept_size;
 }
 
 bool sim_host_has_lacked_space(const struct sim_node *n) { return host_at(n->guest)->has_lacked_space; }

@@ -33,6 +33,7 @@ struct sim_host {
 	struct sim_node *node;
 	struct sim_shard shards[SIM_CORES_MAX];
 	struct budget budget;
+	size_t kept_size; /* by other clients, such as subscribers, for as long as the process lives */
 	struct resp_claims *claims;
 	struct ilist sent; /* of requests without a response */
 	uint64_t last_token;
