@@ -130,7 +130,7 @@ static bool is_within(const struct link *link, usec_t radius_us)
 /** True if no node passes R on to a near region (op_delegate.h, txn/delegate.h), so rivals meet only if their clients agree. */
 static bool needs_common_coordinator(const struct request *r)
 {
-	if (!wants_coordinator(r))
+	if (r->engine->locality.region == 0 || !wants_coordinator(r))
 		return false;
 
 	return r->msg.opcode == OP_TXN || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
