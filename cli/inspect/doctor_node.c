@@ -209,13 +209,14 @@ static uint32_t count_blocked(const struct doctor_survey *s, const struct doctor
 	return count;
 }
 
-/** How many nodes miss FROM only because its answers do not reach them. */
-static uint32_t count_unanswered(const struct doctor_survey *s, const struct doctor_node *from)
+/** True if a link that leaves FROM is blocked. That explains why others miss it: its answers take those links. */
+static bool cannot_answer(const struct doctor_survey *s, const struct doctor_node *from)
 {
-	uint32_t count = 0;
-	for (size_t i = 0; i < s->one_way_count; i++)
-		count += s->one_ways[i].from == from;
-	return count;
+	for (size_t i = 0; i < s->one_way_count; i++) {
+		if (s->one_ways[i].from == from)
+			return true;
+	}
+	return false;
 }
 
 void check_links(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -224,7 +225,7 @@ void check_links(const struct doctor_survey *s, const struct rule *rule, struct 
 		const struct doctor_node *from = NULL;
 		uint32_t blocked = count_blocked(s, n, &from);
 		bool is_missed =
-			n->answers && n->seen_down_by > count_unanswered(s, n) && !missed_by_a_missed_one(s, n);
+			n->answers && n->seen_down_by > 0 && !cannot_answer(s, n) && !missed_by_a_missed_one(s, n);
 		if (blocked == 0 && !is_missed)
 			continue;
 
