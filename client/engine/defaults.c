@@ -48,6 +48,7 @@ static void remember(struct defaults_cache *cache, uint32_t bucket, uint64_t pac
 	if (cache->count == KNOWN_MAX)
 		defaults_cache_release(cache);
 	uint32_t at = position(cache, bucket);
+	KV_ASSERT(at <= cache->count);
 	if (at == cache->count || cache->entries[at].bucket != bucket) {
 		cache->entries = xrealloc(cache->entries, (cache->count + 1) * sizeof *cache->entries);
 		memmove(&cache->entries[at + 1], &cache->entries[at], (cache->count - at) * sizeof *cache->entries);

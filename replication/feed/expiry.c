@@ -246,6 +246,7 @@ static void renew_rounds(struct node_core *core)
 		if (!round || now_ms <= round->end_ms)
 			continue;
 
+		KV_ASSERT(core->due->of);
 		if (core->due->of[p].first_ms[DUE_EXPIRY] <= round->end_ms ||
 		    is_walked(&core->feed->expiry, (uint16_t)p))
 			continue;

@@ -25,12 +25,17 @@ uint64_t process_resident_size_of(pid_t pid)
 
 uint64_t process_private_size(void)
 {
-	unsigned long long resident, shared;
+	char line[128];
 	FILE *file = fopen("/proc/self/statm", "re");
-	bool is_known = file && fscanf(file, "%*u %llu %llu", &resident, &shared) == 2;
+	char *second = file && fgets(line, sizeof line, file) ? strchr(line, ' ') : NULL;
 	if (file)
 		fclose(file);
-	return is_known ? (resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+	if (!second)
+		return 0;
+
+	char *third;
+	uint64_t resident = strtoull(second, &third, 10), shared = strtoull(third, NULL, 10);
+	return (resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
 uint64_t process_open_files(void)
