@@ -334,6 +334,13 @@ static void evaluate_merging(struct node_core *core, struct op *op, const struct
 	}
 }
 
+/** True if the base of C is an attempt that only its holder had, and M may be another holder's write that has landed since. */
+static bool may_be_unseen(const struct derived_condition *c, const struct record *m)
+{
+	bool has_foreign_base = c->has_base && !version_is_of_request(c->base) && version_less(m->org, c->base);
+	return has_foreign_base && version_is_of_request(m->org) && version_less(c->base, m->ver);
+}
+
 static void evaluate_plain(struct node_core *core, struct op *op, const struct record *m)
 {
 	const struct derived_condition c = condition_of(op);
@@ -360,14 +367,22 @@ static void evaluate_plain(struct node_core *core, struct op *op, const struct r
 		return;
 	}
 
-	/* keep_replaced may need the value. */
-	if (c.is_shared && write_deletes(&op->write) && !update_has_value(core, op, m))
+	/* The ledger may need the value, below or in keep_replaced. */
+	bool may_keep = may_be_unseen(&c, m) || (c.is_shared && write_deletes(&op->write));
+	if (may_keep && !update_has_value(core, op, m))
 		return;
 
-	if (fits_quota(core, op, op))
-		update_accept(core, op, m, ACCEPT_LANDING, NULL);
-	else
+	if (!fits_quota(core, op, op)) {
 		refuse(core, op, KV_NO_SPACE, QUOTA_FULL_TEXT);
+		return;
+	}
+
+	/* That cannot wait, as in keep_found. */
+	if (may_be_unseen(&c, m)) {
+		const struct disk_key key = key_of(op);
+		ledger_add_late(core, &key, m, &rec, LEDGER_OVERWRITTEN);
+	}
+	update_accept(core, op, m, ACCEPT_LANDING, NULL);
 }
 
 void op_land_evaluate(struct node_core *core, struct op *op, const struct record *m)

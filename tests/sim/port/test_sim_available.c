@@ -224,6 +224,23 @@ static void a_retry_does_not_repeat_what_a_held_update_has_read(struct world *w)
 	expect(w, 1, "a", "1234");
 }
 
+/* The second holder builds on a try that only it has. That try is later than the origin of the first holder's update, which it never saw. */
+static void an_update_that_a_foreign_base_replaces_is_kept(struct world *w)
+{
+	STRONG(w, 1, append("a", "1", false));
+	STRONG(w, 1, append("a", "2", false));
+	cut(w, 7);
+	CHECK(w, ASK(w, 1, append("a", "3", false)) == UNKNOWN, "the update is not in doubt");
+	CHECK(w, ASK(w, 0, append("a", "first", false)) == HELD, "the first update is not held");
+	CHECK(w, ASK(w, 1, append("a", "second", false)) == HELD, "the second update is not held");
+
+	settle(w, 2);
+	expect(w, 0, "a", "12first");
+	settle(w, 0);
+	expect(w, 0, "a", "123second");
+	CHECK(w, is_in_ledger(w, "first"), "the loss is not reported");
+}
+
 static void a_delete_of_an_absent_key_wins_against_a_held_put(struct world *w)
 {
 	settle(w, 1);
@@ -253,6 +270,7 @@ static const struct story stories[] = {
 	{a_node_with_other_quorums_evaluates_nothing, 5, MUTANT_derivequorum},
 	{a_try_in_doubt_is_not_evaluated_again, 3, MUTANT_derivedoubt},
 	{a_retry_does_not_repeat_what_a_held_update_has_read, 3, MUTANT_NONE},
+	{an_update_that_a_foreign_base_replaces_is_kept, 3, MUTANT_NONE},
 	{a_delete_of_an_absent_key_wins_against_a_held_put, 3, MUTANT_heldabsent},
 };
 
