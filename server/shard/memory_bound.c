@@ -37,7 +37,7 @@ static void note_surplus(struct memory_bound *b, uint64_t resident_size)
 	b->surplus_size = is_tight(b) ? size : MIN(b->surplus_size, size);
 }
 
-/** The bound moves up by the surplus, as far as the machine has room. */
+/** Where the account shrinks: above the bound by the surplus, as far as the machine has room. */
 static uint64_t ceiling_size(const struct memory_bound *b, const struct budget *budget)
 {
 	uint64_t bound_size = memory_bound_size(b, budget);
@@ -51,12 +51,13 @@ void memory_bound_judge(struct memory_bound *b, struct budget *budget, uint64_t 
 
 	/* Script processes are not in the resident size. */
 	uint64_t size = resident_size + budget_held(budget, BUDGET_KEPT);
-	bool is_near = size > ceiling_size(b, budget) - b->margin_size / 2;
+	bool is_near = size > memory_bound_size(b, budget) - b->margin_size / 2;
+	bool is_near_ceiling = size > ceiling_size(b, budget) - b->margin_size / 2;
 
 	/* Large values can leave a hundred MiB behind between two calls. */
 	bool grows_fast = size > b->fixed_size && budget_used(budget) > budget_limit(budget) / 8;
 
-	budget->is_overdrawn = is_near && is_tight(b);
+	budget->is_overdrawn = is_near_ceiling && is_tight(b);
 	if (is_near || grows_fast)
 		b->tight_until_us = now_us + BOUND_TIGHT_US;
 	else if (now_us >= b->tight_until_us)

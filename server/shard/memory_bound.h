@@ -7,7 +7,7 @@
  * and if that is not enough, the account shrinks.
  *
  * What the node needs while requests hold nothing, such as the indexes of much data, is its surplus. To slow requests down would not
- * free that, so the backstop allows for it where the machine has room.
+ * free that, so the account does not shrink for it where the machine has room.
  */
 #ifndef KV_SERVER_MEMORY_BOUND_H
 #define KV_SERVER_MEMORY_BOUND_H

@@ -44,7 +44,7 @@ static void what_a_calm_node_needs_slows_no_request_on_a_large_machine(void **st
 {
 	start(/* machine_mib= */ 64 << 10);
 	assert_false(is_overdrawn_at(2 * BOUND_MIB, 0));
-	assert_int_equal(bound.tight_until_us, 0);
+	assert_int_not_equal(bound.tight_until_us, 0); /* freed memory still goes back at once */
 	assert_false(is_overdrawn_at(2 * BOUND_MIB + LIMIT_MIB, LIMIT_MIB));
 	assert_true(is_overdrawn_at(2 * BOUND_MIB + LIMIT_MIB + MARGIN_MIB, LIMIT_MIB));
 
