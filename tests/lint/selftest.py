@@ -119,6 +119,7 @@ BAD_INCLUDES = [
     ('tests/sim/sim.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant_record.c', '#include "replication/core/core.h"'),
+    ('tests/cluster/regions/test_near_regions.c', '#include "replication/core/core.h"'),
     ('tests/cluster/release_first.c', '#include "server/shard/node.h"'),
     ('tests/cluster/release_third.c', '#include "server/shard/node.h"'),
     ('tests/cluster/release_next.c', '#include "server/shard/node.h"'),
