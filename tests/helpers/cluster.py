@@ -49,7 +49,7 @@ class Cluster:
     def __init__(self, kvctl, kvd, nodes=3, partitions=16, regions=None):
         own_network()
         self.kvctl, self.nodes, self.partitions = os.path.abspath(kvctl), nodes, partitions
-        self.regions = regions  # such as east=3,west=3, in place of NODES
+        self.dev_regions = regions  # such as east=3,west=3, in place of NODES
         self.base = tempfile.mkdtemp(prefix='kvctl-test-')
         self.dir = os.path.join(self.base, 'cluster')
         self.environment = dict(os.environ)
@@ -59,7 +59,7 @@ class Cluster:
     def __enter__(self):
         # Whoever ends a test that takes too long leaves no nodes behind: they are not its children.
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-        layout = ['--regions', self.regions] if self.regions else [str(self.nodes)]
+        layout = ['--regions', self.dev_regions] if self.dev_regions else [str(self.nodes)]
         self.must('dev', 'up', *layout, '--dir', self.dir, '--partitions', str(self.partitions))
         self.find_nodes()
         return self
