@@ -123,6 +123,7 @@ def east_restarts_and_serves_without_west(c):
     queries = '', '?level=eventual&writes=1', '?local=1&writes=1', '?level=strong'
     wait_for('readiness',
              lambda: [c.ask('n2', '/readyz' + query).status for query in queries] == [200, 200, 200, 503])
+    wait_for('the voters to be missed', lambda: c.run('config', 'set', 'deletes.keep', '24h')[0] == 5)
     for words in ('config', 'set', 'deletes.keep', '24h'), ('role', 'add', 'r', '--timeout', '2s'):
         code, _, talk = c.run(*words)
         equal((code, 'no quorum without the voters n' in talk and 'unsafe recover' in talk or talk), (5, True))
