@@ -130,7 +130,7 @@ static bool is_within(const struct link *link, usec_t radius_us)
 /** True if no node passes R on to a near region (op_delegate.h, txn/delegate.h), so rivals meet only if their clients agree. */
 static bool needs_common_coordinator(const struct request *r)
 {
-	if (r->engine->locality.region == 0 || !wants_coordinator(r))
+	if (!wants_coordinator(r))
 		return false;
 
 	return r->msg.opcode == OP_TXN || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
@@ -163,10 +163,11 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
 
 	/* A firewall may hide other regions, however near, so no request waits for a connection to one. */
-	if (needs_common_coordinator(r))
+	uint32_t region = r->engine->locality.region;
+	if (region != 0 && needs_common_coordinator(r))
 		prefer_reached(r->engine, row, count, now_us);
-	else
-		route_prefer_region(route->map, r->engine->locality.region, row, count);
+	else if (region != 0)
+		route_prefer_region(route->map, region, row, count);
 
 	struct link *links[ROW_MAX] = {0};
 	for (uint32_t i = 0; i < count; i++)

@@ -131,9 +131,14 @@ static void count_end(const struct request *r)
 	report_count(&c->requests_in_doubt, r->error.in_doubt);
 }
 
-/** R was known to be applied, and has failed only to get its value. */
-static void fall_back_on_outcome(struct request *r)
+/** R was known to be applied. If it has failed since, it has only not got its value. */
+static void end_search_for_value(struct request *r)
 {
+	if (r->error.status == KV_OK) {
+		reply_unref(TAKE_PTR(r->applied));
+		return;
+	}
+
 	request_drop_reply(r);
 	r->reply = TAKE_PTR(r->applied);
 	r->error.status = KV_OK;
@@ -143,9 +148,8 @@ void request_finish(struct request *r, bool answered_in_doubt)
 {
 	KV_ASSERT(r->phase != REQUEST_DONE);
 	struct engine *e = r->engine;
-	if (r->error.status != KV_OK && r->applied)
-		fall_back_on_outcome(r);
-	reply_unref(TAKE_PTR(r->applied));
+	if (r->applied)
+		end_search_for_value(r);
 
 	if (r->error.status != KV_OK) {
 		judge_cluster(r);

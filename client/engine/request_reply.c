@@ -403,7 +403,8 @@ void request_take_answer(struct request *r)
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
 		defaults_confirm(r);
-		defaults_overhear(r, &reply->msg);
+		if (!opcode_has(r->msg.opcode, IS_OPERATION))
+			defaults_overhear(r, &reply->msg);
 		/* Nodes cannot rule out an eventual write. */
 		if (r->msg.opcode == OP_OUTCOME && reply->msg.result.outcome == OUTCOME_NOT_APPLIED &&
 		    request_id_label(r->msg.request.rid) == REQUEST_WEAK)

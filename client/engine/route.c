@@ -80,9 +80,6 @@ void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *ro
 
 void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *row, uint32_t count)
 {
-	if (region == 0)
-		return;
-
 	uint32_t preferred = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		if (row[i] < map->node_count && region_id(map->nodes[row[i]].region) == region)

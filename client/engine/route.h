@@ -35,7 +35,7 @@ void route_prefer(node_id *row, uint32_t count, uint32_t preferred);
 /** The same for the nodes of ZONE; NULL or empty: none. */
 void route_prefer_zone(const struct map_desc *map, const char *zone, node_id *row, uint32_t count);
 
-/** The same for the nodes of REGION, by region_id; 0: none. */
+/** The same for the nodes of REGION, by region_id. */
 void route_prefer_region(const struct map_desc *map, uint32_t region, node_id *row, uint32_t count);
 
 /** Counts the nodes whose name or UUID is TEXT, and gives one in RET. A staged node yields its name to the member that it replaces. */

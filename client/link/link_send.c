@@ -110,7 +110,7 @@ static struct link_try *next_of_lane(struct link *link, const struct ilist *lane
 }
 
 /** The lane whose first request came first. The queue is not empty. */
-static const struct ilist *oldest_lane(const struct send_queue *q)
+static inline const struct ilist *oldest_lane(const struct send_queue *q)
 {
 	const struct ilist *oldest = NULL;
 	uint64_t least = UINT64_MAX;
