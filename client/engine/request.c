@@ -131,7 +131,7 @@ static void count_end(const struct request *r)
 	report_count(&c->requests_in_doubt, r->error.in_doubt);
 }
 
-/** R was known to be applied. If it has failed since, it has only not got its value. */
+/** R is known to be applied. If the try for its value has failed, R ends with that earlier reply. */
 static void end_search_for_value(struct request *r)
 {
 	if (r->error.status == KV_OK) {
