@@ -95,17 +95,19 @@ static enum kv_status open_store(struct server *s, struct error *err)
 		return status;
 	uint64_t headroom = MAX(commit_default_reserve(disk), s->config->limits_disk_reserve);
 	brake_init(&s->upkeep.brake, s->config->node_data_dir, s->config->limits_disk_reserve);
-	status = store_rocks_open(&(struct rocks_config){.path = buf_cstr(&path),
-							 .memory = config_storage_memory(s->config),
-							 .cache_size = s->config->storage_cache_size,
-							 .write_buffer_size = s->config->storage_write_buffer_size,
-							 .headroom = headroom,
-							 .paused = s->upkeep.brake.paused,
-							 .cores = (unsigned)machine_cores(),
-							 .compression = s->config->storage_compression,
-							 .create_if_missing = true,
-							 .keys = &keys},
-				  &s->store, err);
+	status = store_rocks_open(
+		&(struct rocks_config){.path = buf_cstr(&path),
+				       .memory = config_storage_memory(s->config),
+				       .cache_size = s->config->storage_cache_size,
+				       .write_buffer_size = s->config->storage_write_buffer_size,
+				       .merge_memory = memory_bound_of(s->config).margin_size / BOUND_MERGE_SHARE,
+				       .headroom = headroom,
+				       .paused = s->upkeep.brake.paused,
+				       .cores = (unsigned)machine_cores(),
+				       .compression = s->config->storage_compression,
+				       .create_if_missing = true,
+				       .keys = &keys},
+		&s->store, err);
 	if (status == KV_OK)
 		status = rocks_convert_clean(buf_cstr(&path), err);
 	if (status == KV_OK) {

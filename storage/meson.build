@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # storage_dep: keys and the engine in memory, without RocksDB.
-storage_core_lib = static_library('storage_core', 'cache_admission.c', 'index_read.c', 'keyspace.c', 'omap.c', 'row_read.c', 'store_mem.c',
+storage_core_lib = static_library('storage_core', 'cache_admission.c', 'index_read.c', 'keyspace.c', 'merge_width.c', 'omap.c', 'row_read.c', 'store_mem.c',
   'throttle_policy.c', 'wal_check.c',
   include_directories: root_inc, dependencies: [base_dep, math_dep, threads_dep])
 storage_dep = declare_dependency(link_with: storage_core_lib, dependencies: [base_dep, math_dep, threads_dep])

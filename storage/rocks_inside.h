@@ -40,11 +40,10 @@ struct store_rocks {
 	struct rocks_torn torn;
 	struct rocks_starts starts;
 	struct rocks_census census[STORE_TABLE_COUNT];
-	rocksdb_cache_t *cache;              /* NULL before the database is open */
-	uint64_t cache_size;                 /* as configured */
-	uint64_t step_limit;                 /* rocks_step_limit of its configuration */
-	struct rocks_memtables memtables[2]; /* small and large */
-	bool has_large_memtables;
+	rocksdb_cache_t *cache; /* NULL before the database is open */
+	uint64_t cache_size;    /* as configured */
+	uint64_t step_limit;    /* rocks_step_limit of its configuration */
+	struct rocks_sizing sizing;
 
 	struct striped reads, reads_again;
 	_Atomic uint64_t batches, syncs, ops, markers_passed;

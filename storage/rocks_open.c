@@ -98,8 +98,7 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	r->guard = handles[GUARD];
 	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_data_files(config));
 	r->step_limit = rocks_step_limit(config);
-	r->memtables[false] = rocks_small_memtables(config);
-	r->memtables[true] = rocks_large_memtables(config);
+	rocks_sizing_init(&r->sizing, config);
 	rocks_space_fit_cache(&r->store);
 	return KV_OK;
 }

@@ -46,7 +46,7 @@ enum {
 	CORES_PER_FLUSH = 8,
 	CORES_PER_COMPACTION = 4,
 	LEVEL0_FILES_MIN = 4,
-	LEVEL0_FILES_MAX = 48,
+	LEVEL0_FILES_MAX = MERGE_WINDOWS_MAX,
 	LEVEL0_FILES_UNLIMITED = 1 << 30, /* rocks_throttle.h slows writes instead */
 	LEVEL0_TREE_FILES = 16,           /* without filters, a seek reads each */
 	CHECKSUM_CRC32C = 1,              /* ChecksumType of RocksDB's table format; c.h has no names for them */
@@ -128,14 +128,15 @@ uint64_t rocks_write_buffer_size(const struct rocks_config *config)
 
 struct rocks_memtables rocks_small_memtables(const struct rocks_config *config)
 {
-	return (struct rocks_memtables){config->write_buffer_size, WRITE_BUFFERS};
+	return (struct rocks_memtables){config->write_buffer_size, WRITE_BUFFERS, rocks_data_files(config)};
 }
 
 /* One takes most of the memory, because RocksDB flushes the second early if the first is still there. */
 struct rocks_memtables rocks_large_memtables(const struct rocks_config *config)
 {
 	uint64_t size = MIN((config->memory - config->cache_size) / 4 * 3, LARGE_WRITE_BUFFER_SIZE_MAX);
-	return (struct rocks_memtables){fitted(config, size, HEADROOM_FILES), LARGE_WRITE_BUFFERS};
+	return (struct rocks_memtables){fitted(config, size, HEADROOM_FILES), LARGE_WRITE_BUFFERS,
+					rocks_data_files(config)};
 }
 
 unsigned rocks_data_files(const struct rocks_config *config)

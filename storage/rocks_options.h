@@ -9,6 +9,7 @@
 
 #include <rocksdb/c.h>
 
+#include "storage/rocks_memtable.h"
 #include "storage/store_rocks.h"
 
 #define ROCKS_DATA_BLOCK_SIZE 8192u
@@ -47,13 +48,7 @@ unsigned rocks_files_compacted(uint64_t write_buffer_size);
 /** The size of a memtable of STORE_DATA: the configured one, or less. */
 uint64_t rocks_write_buffer_size(const struct rocks_config *config);
 
-/** The memtables that STORE_DATA may have at a time. */
-struct rocks_memtables {
-	uint64_t size; /* bytes of each */
-	unsigned count;
-};
-
-/** Those that it starts with, and those for large rows (rocks_memtable.h), which need not be larger. */
+/** The memtables that STORE_DATA starts with, and those for large rows, which need not be larger. */
 struct rocks_memtables rocks_small_memtables(const struct rocks_config *config);
 struct rocks_memtables rocks_large_memtables(const struct rocks_config *config);
 

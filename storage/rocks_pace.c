@@ -46,8 +46,8 @@ static unsigned char keep(void *state, int level, const char *key, size_t key_si
 	rocksdb_t *db = atomic_load(&p->db);
 	if (!db)
 		return 0; /* still opening: the other fields are not set, and no request needs room yet */
-	usec_t rest_us =
-		rocks_pace_rest_us(clock_mono_us() - since_us, rocks_first_files(db, p->table), p->compacted);
+	usec_t rest_us = rocks_pace_rest_us(clock_mono_us() - since_us, rocks_first_files(db, p->table),
+					    atomic_load(&p->compacted));
 	if (rest_us > 0 && !atomic_load(&p->hurried) && clock_mono_us() >= atomic_load(&p->hurried_until_us))
 		usleep((useconds_t)rest_us);
 	since_us = clock_mono_us();
@@ -73,7 +73,7 @@ void rocks_pace_start(struct rocks_pace *p, rocksdb_t *db, rocksdb_column_family
 {
 	KV_ASSERT(!atomic_load(&p->db));
 	p->table = table;
-	p->compacted = compacted;
+	atomic_store(&p->compacted, compacted);
 	atomic_store(&p->db, db);
 }
 

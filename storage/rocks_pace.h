@@ -16,7 +16,7 @@
 struct rocks_pace {
 	rocksdb_compactionfilter_t *filter; /* keeps every record; called on the thread that compacts */
 	rocksdb_column_family_handle_t *table;
-	unsigned compacted;              /* files of its first level at a time */
+	_Atomic unsigned compacted;      /* public: files of its first level at a time */
 	_Atomic bool hurried;            /* public: compactions do not rest */
 	_Atomic usec_t hurried_until_us; /* public: nor do they before then, on the monotonic clock */
 	_Atomic(rocksdb_t *) db;         /* NULL until it is open */

@@ -36,9 +36,20 @@ static double note_files(struct rocks_first_level *level, unsigned files, bool e
 	return (double)(files - level->excused) / level->trigger;
 }
 
+/** From now on, TRIGGER files start a compaction. That alone changes no backlog: the older files have other rows. */
+static void note_trigger(struct rocks_first_level *level, unsigned trigger)
+{
+	KV_ASSERT(trigger > 0);
+	unsigned counted = ((level->files - level->excused) * trigger + level->trigger - 1) / level->trigger;
+	level->excused = level->files - MIN(level->files, counted);
+	level->trigger = trigger;
+}
+
 static double measure_backlog(struct store_rocks *r)
 {
 	struct rocks_throttle *t = &r->throttle;
+	note_trigger(&t->levels[STORE_DATA], atomic_load(&r->pace.compacted));
+
 	bool excuses = !t->has_looked || atomic_load(&t->paused);
 	t->has_looked = true;
 

@@ -161,12 +161,26 @@ static void start_thread(struct rocks_writer *w)
 	w->has_thread = true;
 }
 
-static uint64_t size_of(struct store_part part)
+/** Returns when R may take the COUNT PARTS, which make one batch. */
+static void make_way(struct store_rocks *r, const struct store_part *parts, size_t count)
 {
 	uint64_t size = 0;
-	for (size_t i = 0; i < part.count; i++)
-		size += part.ops[i].key.size + (part.ops[i].remove ? 0 : part.ops[i].value.size);
-	return size;
+	struct merge_window records = {0};
+	for (const struct store_part *part = parts; part < parts + count; part++) {
+		for (size_t i = 0; i < part->count; i++) {
+			const struct store_op *op = &part->ops[i];
+			uint64_t row_size = op->key.size + (op->remove ? 0 : op->value.size);
+			size += row_size;
+			if (op->table != STORE_DATA)
+				continue;
+
+			records.size += row_size;
+			records.largest_row = MAX(records.largest_row, row_size);
+		}
+	}
+
+	rocks_memtable_note(r, records);
+	rocks_throttle_wait(r, size);
 }
 
 static void count_batches(struct store_rocks *r, uint64_t batches, bool sync)
@@ -180,7 +194,7 @@ enum kv_status rocks_write(struct store *s, const struct store_op *ops, size_t c
 	struct store_rocks *r = store_rocks_of(s);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
-	rocks_throttle_wait(r, size_of((struct store_part){ops, count}));
+	make_way(r, &(struct store_part){ops, count}, 1);
 	count_batches(r, 1, sync);
 	char *message = NULL;
 	if (count > 0)
@@ -199,10 +213,7 @@ enum kv_status rocks_write_parts(struct store *s, const struct store_part *parts
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
 
-	uint64_t size = 0;
-	for (size_t i = 0; i < count; i++)
-		size += size_of(parts[i]);
-	rocks_throttle_wait(r, size);
+	make_way(r, parts, count);
 
 	count_batches(r, 2, /* sync= */ true); /* the empty one, and the parts together */
 	struct rocks_writer *own = assign(r, 0, (struct store_part){0});

@@ -34,6 +34,7 @@ struct rocks_config {
 	uint64_t memory;            /* bytes of cache and memtables together; 0: the cache's and ROCKS_MEMTABLES */
 	uint64_t cache_size;        /* bytes of the block cache, less than memory; 0: the default */
 	uint64_t write_buffer_size; /* bytes of one memtable of the data table, up to six exist; 0: the default */
+	uint64_t merge_memory;      /* bytes for the input of one compaction, besides `memory`; 0: plenty */
 	uint64_t headroom; /* bytes of the disk that stay free: files and compactions are sized to fit; 0: plenty */
 	unsigned cores;    /* of the machine, for the number of background threads; 0: few */
 	enum rocks_compression compression;

@@ -22,6 +22,7 @@
 /* For the leader, the reserves, and compactions of large values: this fraction of the machine's memory, up to the maximum. */
 #define BOUND_MARGIN_SHARE 4u
 #define BOUND_MARGIN_MAX   (256u << 20)
+#define BOUND_MERGE_SHARE  2u /* of that margin, for the input of compactions */
 
 /* While requests hold less than this, the size is measured only this often. */
 #define BOUND_CALM_SIZE (1u << 20)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Memtables grow while large rows are overwritten in them, and shrink again. Their files are compacted unless that is stopped. */
+/* Memtables grow for large rows that are overwritten and for very large rows, and shrink again. Their files are compacted unless that is stopped. */
 #include "tests/support/test.h"
 
 #include <ftw.h>
@@ -129,6 +129,51 @@ static void a_compaction_or_a_load_between_the_thresholds_changes_nothing(void *
 	}
 }
 
+/** The files that fit 128 MiB after 192 MiB of rows of ROW_SIZE, of which one in every ONE_IN has LARGE_SIZE instead. */
+static unsigned fitting_files(uint64_t memtable_size, uint64_t row_size, uint64_t large_size, unsigned one_in)
+{
+	struct merge_width width;
+	merge_width_init(&width, 4 * MIB, 48);
+	for (uint64_t total = 0, i = 1; total < 192 * MIB; i++) {
+		uint64_t size = i % one_in == 0 ? large_size : row_size;
+		merge_width_note(&width, (struct merge_window){.size = size, .largest_row = size});
+		total += size;
+	}
+	return merge_width_files(&width, memtable_size, (unsigned)(192 * MIB / memtable_size), 128 * MIB);
+}
+
+static void the_largest_row_of_each_file_decides_how_many_are_merged(void **state)
+{
+	assert_int_equal(fitting_files(4 * MIB, 0, PAGE_SIZE, 1), 48);
+	assert_int_equal(fitting_files(4 * MIB, 0, MIB, 1), 16);
+	assert_int_equal(fitting_files(24 * MIB, 0, MIB, 1), 8);
+	assert_int_equal(fitting_files(24 * MIB, 0, 4 * MIB, 1), 4);
+	assert_int_equal(fitting_files(24 * MIB, 0, 32 * MIB, 1), 1);
+
+	/* The average row is small in both. */
+	assert_int_equal(fitting_files(24 * MIB, SMALL_SIZE, 4 * MIB, 1000), 4);
+	assert_int_equal(fitting_files(4 * MIB, PAGE_SIZE, 8 * MIB, 10000), 48);
+}
+
+static void very_large_rows_are_compacted_few_files_at_a_time_until_small_rows_follow(void **state)
+{
+	const struct rocks_config config = {
+		.path = root, .write_buffer_size = MIB, .merge_memory = 16 * MIB, .create_if_missing = true};
+	struct store *s = NULL;
+	assert_int_equal(store_rocks_open(&config, &s, NULL), KV_OK);
+
+	/* These are too few to start a compaction of small rows. */
+	write_rows(s, 40 * MIB, MIB, 1);
+	assert_true(rocks_space_flush(s));
+	for (usec_t end_us = clock_mono_us() + PATIENCE_US; measure(s).first_files > 2; sched_yield())
+		assert_true(clock_mono_us() < end_us);
+	assert_int_equal(fit(s), 6 * MIB);
+
+	write_rows(s, 50 * MIB, PAGE_SIZE, 1);
+	assert_int_equal(fit(s), MIB);
+	store_close(s);
+}
+
 struct compaction {
 	struct store *store;
 	atomic_bool interrupted;
@@ -210,6 +255,10 @@ int main(void)
 						tear_down),
 		cmocka_unit_test_setup_teardown(files_from_a_pause_hold_up_no_write, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(writes_wait_once_compactions_are_behind, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			very_large_rows_are_compacted_few_files_at_a_time_until_small_rows_follow, set_up,
+			tear_down),
+		cmocka_unit_test(the_largest_row_of_each_file_decides_how_many_are_merged),
 		cmocka_unit_test(only_a_lasting_load_of_large_overwritten_rows_makes_them_grow),
 		cmocka_unit_test(a_compaction_or_a_load_between_the_thresholds_changes_nothing),
 	};
