@@ -7,6 +7,7 @@
 enum {
 	CHUNK_SIZE = 16 << 10,   /* a chunk with fewer bytes takes another message */
 	CHUNK_SIZE_FIRST = 1024, /* most answers fit without its growing */
+	CHUNK_SIZE_BETWEEN = 64, /* after shared bytes, there often follows only the head of the next ones */
 	HELD_SIZE_MIN = 8192,    /* a smaller value is copied: a part of its own costs more */
 	PARTS_MAX = 64,
 };
@@ -18,6 +19,8 @@ struct outq_chunk {
 	struct outq_share *share; /* or this */
 	struct buf bytes;
 };
+
+_Static_assert(2 * sizeof(struct outq_chunk) + CHUNK_SIZE_BETWEEN <= OUTQ_SHARE_COST, "what shared bytes take");
 
 static struct slice chunk_slice(const struct outq_chunk *chunk)
 {
@@ -64,7 +67,9 @@ void outq_release(struct outq *q)
 
 struct buf *outq_open(struct outq *q)
 {
-	if (!q->last || q->last->held.size > 0 || q->last->bytes.size >= CHUNK_SIZE)
+	if (q->last && q->last->share)
+		buf_reserve(&add_chunk(q)->bytes, CHUNK_SIZE_BETWEEN);
+	else if (!q->last || q->last->held.size > 0 || q->last->bytes.size >= CHUNK_SIZE)
 		buf_reserve(&add_chunk(q)->bytes, CHUNK_SIZE_FIRST);
 	q->open_size = q->last->bytes.size;
 	return &q->last->bytes;
@@ -88,14 +93,14 @@ void outq_append(struct outq *q, const void *data, size_t size)
 
 void outq_append_shared(struct outq *q, struct outq_share *share, struct slice bytes)
 {
-	KV_ASSERT(bytes.size > 0);
+	KV_ASSERT(bytes.size > OUTQ_SHARE_COST);
 	atomic_fetch_add(&share->refs, 1);
 
 	struct outq_chunk *chunk = add_chunk(q);
 	chunk->share = share;
 	chunk->held = bytes;
 	q->size += bytes.size;
-	q->shared_size += bytes.size;
+	q->shared_size += bytes.size - OUTQ_SHARE_COST;
 }
 
 enum kv_status outq_message(struct outq *q, const struct msg *m, size_t *ret_added)
@@ -175,7 +180,7 @@ static void drop_sent(struct outq *q, size_t size)
 	while (q->first && q->sent >= chunk_slice(q->first).size) {
 		struct outq_chunk *chunk = q->first;
 		q->sent -= chunk_slice(chunk).size;
-		q->shared_size -= chunk->share ? chunk->held.size : 0;
+		q->shared_size -= chunk->share ? chunk->held.size - OUTQ_SHARE_COST : 0;
 		q->first = chunk->next;
 		if (!q->first)
 			q->last = NULL;

@@ -14,6 +14,8 @@
 #include "net/transport.h"
 #include "proto/msg.h"
 
+#define OUTQ_SHARE_COST 192u /* bytes that a queue needs itself each time it refers to shared ones */
+
 struct outq_chunk;
 
 /** Owns bytes that many queues, of any thread, send from one copy. Whoever drops the last reference calls `free`. */
@@ -47,7 +49,7 @@ size_t outq_close(struct outq *q);
 
 void outq_append(struct outq *q, const void *data, size_t size);
 
-/** Appends BYTES, which SHARE owns, without a copy. Such a queue cannot be moved. */
+/** Appends BYTES, which SHARE owns and which exceed OUTQ_SHARE_COST, without a copy. Such a queue cannot be moved. */
 void outq_append_shared(struct outq *q, struct outq_share *share, struct slice bytes);
 
 /** The bytes that Q alone holds: a buffer counts until all of it is sent. */

@@ -144,6 +144,25 @@ static void large_values_are_sent_from_where_they_lie(void **state)
 	}
 }
 
+static void a_queue_counts_what_it_needs_for_shared_bytes(void **state)
+{
+	enum { MESSAGES = 1000 };
+	static const uint8_t message[20000];
+	struct outq_share share = {.refs = 1};
+	struct outq q = {0};
+
+	for (size_t i = 0; i < MESSAGES; i++) {
+		outq_append_shared(&q, &share, slice_of(message, sizeof message));
+		assert_true(outq_open(&q)->capacity < OUTQ_SHARE_COST);
+		outq_close(&q);
+	}
+	assert_int_equal(q.size, MESSAGES * sizeof message);
+	assert_int_equal(outq_memory(&q), MESSAGES * OUTQ_SHARE_COST);
+
+	outq_release(&q);
+	assert_int_equal(share.refs, 1);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -152,6 +171,7 @@ int main(void)
 		cmocka_unit_test(a_queue_moves_behind_another),
 		cmocka_unit_test(an_open_that_adds_nothing_changes_nothing),
 		cmocka_unit_test(large_values_are_sent_from_where_they_lie),
+		cmocka_unit_test(a_queue_counts_what_it_needs_for_shared_bytes),
 	};
 	return test_run("outq", tests);
 }
