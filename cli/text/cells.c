@@ -126,51 +126,66 @@ static bool feed_escaped_quote(struct csv_parser *parser, bool open, struct rows
 	return good;
 }
 
-/** Parses LINE, whose escapes stay in the cells. *OPEN: a quoted cell goes on, before and after the line. */
-static bool feed_line(struct rows_table *table, struct csv_parser *parser, struct slice line, bool escapes_quotes,
-		      bool *open)
+/** One way to read a record, a line at a time. */
+struct reading {
+	struct csv_parser parser;
+	struct rows_record *record;
+	bool escapes_quotes; /* \" is a quote in the cell, and not a backslash at its end */
+	bool is_open;        /* a quoted cell goes on after the last line */
+	enum { READING_ON, READING_WHOLE, READING_FAILED } state;
+};
+
+static void reading_init(struct reading *r, const struct rows_table *table, struct rows_record *record,
+			 bool escapes_quotes)
+{
+	*r = (struct reading){.record = record, .escapes_quotes = escapes_quotes};
+	csv_init(&r->parser, CSV_OPTIONS);
+	csv_set_delim(&r->parser, table->delimiter);
+	csv_set_space_func(&r->parser, table->padded ? is_blank : is_nothing);
+	csv_set_term_func(&r->parser, is_nothing);
+	csv_set_blk_size(&r->parser, CELL_GROWTH);
+	clear_cells(record);
+}
+
+static void reading_release(struct reading *r) { csv_free(&r->parser); }
+
+/** Parses LINE, whose escapes stay in the cells. */
+static bool feed_line(struct reading *r, struct slice line)
 {
 	for (;;) {
-		size_t size = escapes_quotes ? cells_find_escaped_quote(line) : line.size;
+		size_t size = r->escapes_quotes ? cells_find_escaped_quote(line) : line.size;
 		struct slice part = slice_of(line.data, size);
-		*open ^= cells_count_byte(part, '"') % 2 != 0;
+		r->is_open ^= cells_count_byte(part, '"') % 2 != 0;
 		if (size == line.size)
-			return feed(parser, *open ? part : cells_without_return(part), &table->record);
+			return feed(&r->parser, r->is_open ? part : cells_without_return(part), r->record);
 
-		if (!feed(parser, part, &table->record) || !feed_escaped_quote(parser, *open, &table->record))
+		if (!feed(&r->parser, part, r->record) || !feed_escaped_quote(&r->parser, r->is_open, r->record))
 			return false;
 		line = slice_of(line.data + size + 1, line.size - size - 1);
 	}
 }
 
-static void begin_record(struct rows_table *table, struct csv_parser *parser)
+static void reading_take(struct reading *r, struct slice line, uint8_t newline)
 {
-	csv_init(parser, CSV_OPTIONS);
-	csv_set_delim(parser, table->delimiter);
-	csv_set_space_func(parser, table->padded ? is_blank : is_nothing);
-	csv_set_term_func(parser, is_nothing);
-	csv_set_blk_size(parser, CELL_GROWTH);
-	clear_cells(&table->record);
+	if (r->state != READING_ON)
+		return;
+
+	if (!feed_line(r, line))
+		r->state = READING_FAILED;
+	else if (r->is_open)
+		r->state = feed(&r->parser, slice_of(&newline, 1), r->record) ? READING_ON : READING_FAILED;
+	else
+		r->state = csv_fini(&r->parser, on_cell, NULL, r->record) == 0 ? READING_WHOLE : READING_FAILED;
 }
 
-static bool is_whole_record(struct rows_table *table, struct slice line, bool escapes_quotes)
-{
-	CLEANUP(csv_free) struct csv_parser parser;
-	begin_record(table, &parser);
-
-	bool open = false;
-	return feed_line(table, &parser, line, escapes_quotes, &open) && !open &&
-	       csv_fini(&parser, on_cell, NULL, &table->record) == 0;
-}
-
-/** Some cell of the record ends with a backslash that escapes nothing. True if such a cell is to be stored. */
-static bool stores_open_escape(const struct rows_table *table)
+/** Some cell of RECORD ends with a backslash that escapes nothing. True if such a cell is to be stored. */
+static bool stores_open_escape(const struct rows_table *table, const struct rows_record *record)
 {
 	if (table->options.row_as_json)
 		return true;
 
 	for (size_t column = 0; column < ROWS_COLUMN_COUNT; column++) {
-		struct slice cell = cells_at(&table->record, table->places[column]);
+		struct slice cell = cells_at(record, table->places[column]);
 		size_t count = 0;
 		while (count < cell.size && cell.data[cell.size - 1 - count] == '\\')
 			count++;
@@ -180,39 +195,55 @@ static bool stores_open_escape(const struct rows_table *table)
 	return false;
 }
 
-/** True if \" is a quote in the record that begins with LINE. It is not where only the other reading works, as with "C:\tmp\" in an ignored column. */
-static bool escapes_quotes_in(struct rows_table *table, struct slice line)
+static void record_release(struct rows_record *record) { buf_release(&record->bytes); }
+
+static void copy_cells(struct rows_record *to, const struct rows_record *from)
 {
-	if (table->options.escapes != ROWS_YES)
-		return false;
-
-	if (cells_find_escaped_quote(line) == line.size || is_whole_record(table, line, /* escapes_quotes= */ true))
-		return true;
-
-	return !is_whole_record(table, line, /* escapes_quotes= */ false) || stores_open_escape(table);
+	clear_cells(to);
+	for (size_t place = 1; place <= MIN(from->count, (size_t)ROWS_COLUMNS_MAX); place++)
+		add_cell(to, cells_at(from, place));
+	to->count = from->count;
+	to->filled = from->filled;
 }
 
-/** Parses the record that begins with LINE, and takes further lines while a quote is open. */
+/**
+ * Parses the record that begins with LINE, and takes further lines while a quote is open.
+ *
+ * With --escapes yes, \" is a quote. But a column that is not stored may hold "C:\tmp\", so a plain reading runs beside that one.
+ */
 static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *input, struct slice line,
 				   struct error *err)
 {
-	bool escapes_quotes = escapes_quotes_in(table, line);
-	CLEANUP(csv_free) struct csv_parser parser;
-	begin_record(table, &parser);
+	CLEANUP(record_release) struct rows_record plain_record;
+	plain_record.bytes = BUF_INIT; /* the rest is large, and reading_init clears what matters */
+	CLEANUP(reading_release) struct reading usual;
+	CLEANUP(reading_release) struct reading plain;
+	reading_init(&usual, table, &table->record, /* escapes_quotes= */ table->options.escapes == ROWS_YES);
+	reading_init(&plain, table, &plain_record, /* escapes_quotes= */ false);
+	if (!usual.escapes_quotes)
+		plain.state = READING_FAILED;
 
-	bool open = false, looks_escaped = false;
+	bool looks_escaped = false;
 	for (size_t size = 0; size <= ROWS_LINE_SIZE_MAX; size += line.size + 1) {
 		looks_escaped |= table->options.escapes == ROWS_AUTO && cells_find_escaped_quote(line) < line.size;
-		bool good = feed_line(table, &parser, line, escapes_quotes, &open);
-		if (good && !open && csv_fini(&parser, on_cell, NULL, &table->record) == 0)
+		reading_take(&usual, line, input->newline);
+		if (usual.state == READING_WHOLE)
 			return KV_OK;
+
+		reading_take(&plain, line, input->newline);
+		if (plain.state == READING_WHOLE && !stores_open_escape(table, &plain_record)) {
+			copy_cells(&table->record, &plain_record);
+			return KV_OK;
+		}
+
 		/* After a record of several lines has gone wrong, nobody can tell where the next one begins. */
-		if (!good || !open || !feed(&parser, slice_of(&input->newline, 1), &table->record))
+		if (usual.state != READING_ON && plain.state != READING_ON)
 			return error_set(
 				err, size == 0 ? KV_INVALID : KV_CORRUPT, "a quote is misplaced or not closed; %s",
 				looks_escaped
 					? CELLS_ESCAPES_ADVICE
 					: "write \"\" for a quote inside a quoted cell, or keep all quotes with --quotes no");
+
 		enum kv_status status = rows_input_line(input, &line, err);
 		input->ends_early = status == KV_NOT_FOUND;
 		if (input->ends_early)
