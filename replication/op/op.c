@@ -575,15 +575,17 @@ bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
 	if (op_is_internal(op))
 		return false;
 
-	/* A write that may have been applied has to find out. */
-	if (op->paxos.attempt_open || (op->retry && op->opcode != OP_GET))
+	/* An attempt of its own may have been applied, and it has to find out. */
+	if (op->paxos.attempt_open)
 		return false;
 
 	/* A put or a delete meets a value only after a conflict, and its node keeps no copy to send again. */
 	if (op->opcode == OP_PUT || op->opcode == OP_DEL)
 		return false;
 
-	if (request_has_room(core, op->room, op->remote, size))
+	/* Replicas remember an earlier try only for seconds, so its retry does not queue behind new requests. */
+	bool ends_doubt = op->retry && op->opcode != OP_GET;
+	if (request_has_room(core, op->room, /* has_reserve= */ op->remote || ends_doubt, size))
 		return false;
 
 	op->lacked_size = (uint32_t)MIN(size, (size_t)UINT32_MAX);

@@ -68,9 +68,18 @@ static void end(struct resp_request *r, const struct msg *reply)
 	request_free(r);
 }
 
+/** True if R may have removed an item that only its reply can deliver. */
+static bool owes_reply(const struct resp_request *r) { return r->in_doubt && r->insists; }
+
+/** True if R takes its memory without asking: it may hold locks, or an item that is kept for seconds only. */
+static bool cannot_wait(const struct resp_request *r)
+{
+	return owes_reply(r) || (r->in_doubt && r->opcode == OP_TXN);
+}
+
 static usec_t deadline_of(const struct resp_request *r)
 {
-	return r->deadline_us + (r->in_doubt && r->insists ? RESP_DOUBT_US - RESP_DEADLINE_US : 0);
+	return r->deadline_us + (owes_reply(r) ? RESP_DOUBT_US - RESP_DEADLINE_US : 0);
 }
 
 /** Gives M the request ID and the time that all attempts of a write share. */
@@ -185,9 +194,8 @@ static void send_attempt(struct resp_request *r)
 
 	if (r->available && is_operation && request_level(&m) == LEVEL_STRONG)
 		m.request.available = true; /* so it overtakes no held write when an outage ends (held_gate.h) */
-	/* A doubt has to be resolved while the replicas remember the write. */
 	if (is_operation)
-		r->room = m.request.local.room = r->in_doubt ? ROOM_ANY : resp_portion_size(&r->memory);
+		r->room = m.request.local.room = cannot_wait(r) ? ROOM_ANY : resp_portion_size(&r->memory);
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
 }
@@ -196,7 +204,7 @@ static void send_attempt(struct resp_request *r)
 static bool awaits_client(struct resp_request *r)
 {
 	struct resp_pipeline *p = r->pipeline;
-	if (r->memory.lacked_size == 0 || !p || !p->is_unread || !p->is_unread(p))
+	if (r->memory.lacked_size == 0 || r->in_doubt || !p || !p->is_unread || !p->is_unread(p))
 		return false;
 
 	return resp_portion_set_aside(&r->memory, &p->held_back);
@@ -208,7 +216,9 @@ static bool awaits_memory(struct resp_request *r)
 	if (r->parked_us != 0)
 		r->deadline_us += resp_engine_now_us(r->engine) - r->parked_us;
 
-	bool waits = !r->in_doubt && (awaits_client(r) || !resp_portion_take(&r->memory));
+	/* A retry first tries the reserve that the core has for it. */
+	bool skips_queue = cannot_wait(r) || (r->in_doubt && r->memory.lacked_size == 0);
+	bool waits = !skips_queue && (awaits_client(r) || !resp_portion_take(&r->memory));
 	r->parked_us = waits ? resp_engine_now_us(r->engine) : 0;
 	return waits;
 }
@@ -218,7 +228,8 @@ static void on_due(struct resp_timer *timer)
 	struct resp_request *r = container_of(timer, struct resp_request, timer);
 	KV_ASSERT(r->state == REQUEST_PAUSED);
 	bool has_waited = r->parked_us != 0 && r->memory.lacked_size > 0 && r->pipeline;
-	if (has_waited && resp_pipeline_gives_up(r->pipeline, /* writes= */ r->rid.client != 0, r->parked_us)) {
+	if (has_waited && !r->in_doubt &&
+	    resp_pipeline_gives_up(r->pipeline, /* writes= */ r->rid.client != 0, r->parked_us)) {
 		end(r, &(struct msg){.result = {.status = KV_OVERLOADED, .message = slice_str(ROOM_LACKING_TEXT)}});
 		return;
 	}
@@ -325,9 +336,6 @@ static void note_time(struct resp_request *r, const struct msg_result *result)
 	if (!r->in_doubt)
 		r->t0 = 0;
 }
-
-/** True if R may have removed an item that only its reply can deliver. */
-static bool owes_reply(const struct resp_request *r) { return r->in_doubt && r->insists; }
 
 /** True if the owner of R has something better to do about the failure STATUS than to wait for another attempt. */
 static bool owner_takes_over(const struct resp_request *r, enum kv_status status)

@@ -332,6 +332,32 @@ static void a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write(vo
 	}
 }
 
+static bool has_no_room(void *host, enum core_use use, size_t size) { return use == USE_STORE; }
+
+static void a_retry_waits_for_memory_and_then_finds_its_first_try(void **state)
+{
+	static char large[4 * MEMORY_TRIFLE_SIZE];
+	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	memset(large, 'v', sizeof large - 2);
+	assert_int_equal(call(c, 0, OP_PUT, "k", large, (struct msg_request){.level = LEVEL_STRONG}), KV_OK);
+
+	struct msg_request append = {
+		.level = LEVEL_STRONG, .rid = {.client = 100, .seq = 1}, .t0 = clock_of(c, 0), .after = 1};
+	assert_int_equal(call(c, 0, OP_APPEND, "k", "v", append), KV_OK);
+	pass(c, USEC_PER_SEC);
+
+	c->nodes[1].core->config.has_room = has_no_room;
+	append.attempt = 1;
+	assert_int_equal(call(c, 1, OP_APPEND, "k", "v", append), KV_OVERLOADED);
+	assert_int_equal(result_lacked_size(&c->result), sizeof large - 1);
+
+	append.local.room = sizeof large;
+	assert_int_equal(call(c, 1, OP_APPEND, "k", "v", append), KV_OK);
+	large[sizeof large - 2] = 'v';
+	assert_reads(c, 0, "k", large);
+	cluster_free(c);
+}
+
 /** The replica missed what lies between versions 20 and 40, and the lineage of 40 does not tell. */
 static void a_search_ends_at_a_gap_between_copies(void **state)
 {
@@ -499,6 +525,7 @@ int main(void)
 		cmocka_unit_test(refused_ancestors_close_a_gap_unless_one_is_sought),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write),
+		cmocka_unit_test(a_retry_waits_for_memory_and_then_finds_its_first_try),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
