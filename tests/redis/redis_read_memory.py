@@ -11,6 +11,7 @@ import threading
 from helpers import wire
 from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.metrics import metric
 from helpers.resp import PATIENCE, connect, together
 
 NODES = int(os.environ.get('NODES', 1))
@@ -131,9 +132,31 @@ def pages_of_scans_wait_for_memory(c):
     equal(set().union(*statuses) - {OVERLOADED}, {wire.OK})
 
 
-TESTS = [exists_holds_no_values, an_mget_stops_at_its_limit, so_does_an_eventual_one, so_does_a_script,
-         so_does_a_transaction, mgets_that_fit_all_succeed, many_eventual_mgets_count_the_values_that_come_early,
-         eventual_mgets_that_fit_all_succeed, pages_of_scans_wait_for_memory]
+def the_heap_of_a_script_is_in_the_account(c):
+    heap_size = 24 << 20
+    script = ("local kept = {} for i = 1, ARGV[1] / 2^20 do kept[i] = string.rep(string.char(i), 2^20) end "
+              "for i = 1, 200 do redis.call('EXISTS', 'absent' .. i) end return #kept")
+    is_seen = threading.Event()
+
+    def run():
+        with connect(c) as r:
+            while not is_seen.is_set():
+                equal(r('EVAL', script, 0, heap_size), f':{heap_size >> 20}')
+
+    def watch():
+        try:
+            wait_for('the charge', lambda: metric(c, b'kvd_inflight_bytes') >= heap_size, PATIENCE)
+        finally:
+            is_seen.set()
+
+    wait_for('a calm account', lambda: metric(c, b'kvd_inflight_bytes') < heap_size / 2, PATIENCE)
+    together([run, watch])
+
+
+TESTS = [the_heap_of_a_script_is_in_the_account, exists_holds_no_values, an_mget_stops_at_its_limit,
+         so_does_an_eventual_one, so_does_a_script, so_does_a_transaction, mgets_that_fit_all_succeed,
+         many_eventual_mgets_count_the_values_that_come_early, eventual_mgets_that_fit_all_succeed,
+         pages_of_scans_wait_for_memory]
 
 
 def main(kvctl, kvd):
