@@ -184,7 +184,7 @@ static const struct config_key keys[] = {
 	KEY("storage", "write_buffer_size", CONFIG_SIZE, "4MiB", 1 * MIB, 4096 * MIB, storage_write_buffer_size,
 	    "Size at which a write buffer (memtable) is flushed to a file, 1MiB to 4GiB. It is "
 	    "flushed sooner if `storage.memory` requires, and may grow to 32MiB "
-	    "while large values are overwritten quickly. The default is smaller with less than 512MiB of memory"),
+	    "for values that are very large or quickly overwritten. The default is smaller with less than 512MiB of memory"),
 	KEY("storage", "compression", CONFIG_COMPRESSION, "lz4", 0, 0, storage_compression,
 	    "lz4 or zstd, for the blocks of table files. zstd uses a third less disk space and twice the CPU during compaction. A "
 	    "change applies to files written afterwards"),
