@@ -145,11 +145,11 @@ def the_heap_of_a_script_is_in_the_account(c):
 
     def watch():
         try:
-            wait_for('the charge', lambda: metric(c, b'kvd_inflight_bytes') >= heap_size, PATIENCE)
+            wait_for('the charge', lambda: metric(c, b'kvd_inflight_bytes ') >= heap_size, PATIENCE)
         finally:
             is_seen.set()
 
-    wait_for('a calm account', lambda: metric(c, b'kvd_inflight_bytes') < heap_size / 2, PATIENCE)
+    wait_for('a calm account', lambda: metric(c, b'kvd_inflight_bytes ') < heap_size / 2, PATIENCE)
     together([run, watch])
 
 
