@@ -33,20 +33,23 @@ unsigned merge_width_files(const struct merge_width *w, uint64_t memtable_size, 
 			   uint64_t memory_size)
 {
 	KV_ASSERT(usual > 0);
-	uint64_t room_size = memory_size / (MERGE_ROW_COPIES * (uint64_t)THROTTLE_STEEP);
 	struct merge_window file = {0};
+	uint64_t rows_size = 0; /* the largest of each file */
 	unsigned files = 0;
 
 	for (unsigned age = 0; age < w->count && files < usual; age++) {
 		extend(&file, w->closed[(w->newest + w->count - age) % w->count]);
-		if (file.largest_row > room_size)
-			return MAX(files, 1u);
 		if (file.size < memtable_size)
 			continue;
 
-		room_size -= file.largest_row;
+		rows_size += file.largest_row;
 		file = (struct merge_window){0};
 		files++;
 	}
-	return usual;
+
+	uint64_t room_size = memory_size / (MERGE_ROW_COPIES * (uint64_t)THROTTLE_STEEP);
+	if (rows_size <= room_size)
+		return usual;
+
+	return (unsigned)MAX(usual * room_size / rows_size, (uint64_t)1);
 }

@@ -6,8 +6,8 @@
  * largest row of that file. So 48 files take 12 MiB with small rows, and 384 MiB with rows of 4 MiB.
  *
  * The recent writes stand for the next ones. They are kept as a ring of windows, each of about one small memtable, with the largest row
- * in each. To judge a size of memtables, the windows are grouped into files of that size, from the newest back, until their largest
- * rows have used up the memory. For example, 128 MiB allow 4 files with rows of 4 MiB, and one such row among small ones changes nothing.
+ * in each. To judge a size of memtables, the windows are grouped into the usual number of files of that size. If their largest
+ * rows together are twice too large, half as many files are allowed. For example, 128 MiB allow 4 files with rows of 4 MiB, and one such row among small ones changes nothing.
  *
  * No clock, no I/O and no errors. For one thread.
  */

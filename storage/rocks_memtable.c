@@ -11,6 +11,7 @@ enum {
 	KEEP_ROW_SIZE = 512,
 	GROW_LEFT_PERCENT = 50, /* the most that a flush leaves of a memtable */
 	KEEP_LEFT_PERCENT = 75,
+	RISE_TIMES = 2, /* the number of files rises by no less, except to its most */
 	RETURN_MEMORY_PARTS =
 		2, /* small files return once they fit one of so many parts of a compaction's memory */
 };
@@ -94,7 +95,9 @@ static unsigned count_fitting_files(const struct rocks_sizing *z)
 
 	/* Level 0 takes no more of the disk than with small files. */
 	unsigned most = (unsigned)MAX(z->small.files * z->small.size / z->large.size, (uint64_t)1);
-	return merge_width_files(&z->width, z->large.size, most, z->merge_memory);
+	unsigned fitting = merge_width_files(&z->width, z->large.size, most, z->merge_memory);
+	bool is_small_rise = fitting > z->fitting_files && fitting < MIN(RISE_TIMES * z->fitting_files, most);
+	return is_small_rise ? z->fitting_files : fitting;
 }
 
 void rocks_memtable_note(struct store_rocks *r, struct merge_window batch)
