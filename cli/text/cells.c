@@ -232,6 +232,11 @@ static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *
 
 		reading_take(&plain, line, input->newline);
 		if (plain.state == READING_WHOLE && !stores_open_escape(table, &plain_record)) {
+			if (usual.state == READING_ON)
+				rows_notice(
+					input, NOTICE_ESCAPES,
+					"line %llu: a cell that is not stored is taken to end at \\\", although that may be an escaped quote",
+					(unsigned long long)input->row_line);
 			copy_cells(&table->record, &plain_record);
 			return KV_OK;
 		}

@@ -191,10 +191,10 @@ def quotes_with_backslashes_are_noticed_and_can_be_read(c):
         check(c, name, text.getvalue(), values, '--escapes', 'yes', '--header', 'yes', '--quotes', 'yes')
 
     check(c, 'a.csv', 'key,value,dir\na,1,"C:\\tmp\\"\nb,2,"D:\\"\n', {'a': '1', 'b': '2'}, '--escapes', 'yes',
-          says=['not stored: "dir"'])
+          says=['not stored: "dir"', 'taken to end'])
     for text, value in ('1,"C:\\\nD:\\"', '1'), ('"1\n2","C:\\"', '1\n2'), ('1,"C:\\","a\nb"', '1'):
         check(c, 'a.csv', f'key,value,dir,note\na,{text}\nb,2,"D:\\"\n', {'a': value, 'b': '2'}, '--escapes', 'yes',
-              says=['not stored: "dir"'])
+              says=['not stored: "dir"', 'taken to end'])
 
     for cell in r'the \"large\" one', r'D:\\carts':
         check(c, 'a.csv', f'key,value\na,{cell}\n', {'a': cell}, says=['line 2', '--escapes yes'])
