@@ -579,6 +579,10 @@ bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
 	if (op->paxos.attempt_open)
 		return false;
 
+	/* What an earlier try has popped or replaced is kept for seconds only. */
+	if (op->retry && !write_is_recoverable(&op->write))
+		return false;
+
 	/* A put or a delete meets a value only after a conflict, and its node keeps no copy to send again. */
 	if (op->opcode == OP_PUT || op->opcode == OP_DEL)
 		return false;

@@ -24,7 +24,8 @@ struct intake_kept {
 	usec_t time_us; /* until its deadline */
 	size_t charged;
 	bool writes;
-	bool glanced; /* its key's memory was asked for */
+	bool is_chained_retry; /* its chain takes it only once, and a second run would end in doubt */
+	bool glanced;          /* its key's memory was asked for */
 	struct frame_header header;
 	uint8_t body[];
 };
@@ -159,7 +160,7 @@ static void on_memory(struct workspace *space)
 bool intake_takes_back(struct intake_kept *w, size_t lacked_size)
 {
 	/* If it had that memory here, another node has lacked it. */
-	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining;
+	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining && !w->is_chained_retry;
 	if (waits)
 		wait_for_memory(w, lacked_size);
 	else
@@ -223,6 +224,7 @@ static struct intake_kept *keep(struct shard *s, const struct conn *c, const str
 				  .level = request_level(msg),
 				  .time_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC,
 				  .writes = request_writes(msg),
+				  .is_chained_retry = msg->request.chain.id != 0 && request_is_retry(&msg->request),
 				  .header = *header};
 	ilist_push_back(&s->intake.kept, &w->link);
 

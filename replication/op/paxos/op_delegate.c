@@ -18,6 +18,11 @@ static void take_back(struct node_core *core, struct op *op, bool in_doubt)
 	turn_end_contention(core, op);
 	op->paxos.attempt_open = in_doubt && op->any.lands;
 	op->retry |= in_doubt && !op->any.lands && !MUTANT(delegatetwice);
+
+	/* The client knows of no doubt, so it would take a refusal for proof that nothing was applied. */
+	if (in_doubt)
+		op->room = ROOM_ANY;
+
 	op_update_start(core, op);
 }
 

@@ -508,6 +508,27 @@ static void a_delegated_write_without_a_response_is_taken_back_and_counts_once(v
 	}
 }
 
+static void a_write_that_was_taken_back_is_not_refused_for_memory(void **state)
+{
+	static char large[4 * MEMORY_TRIFLE_SIZE];
+	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	node_id first, node = preempted_node(c, &first);
+	memset(large, 'v', sizeof large - 1);
+
+	struct msg_request append = add_of(clock_of(c, 0), 4);
+	append.delta = 0;
+	drop(c, ANY, ANY, OP_APPEND, FOR_REPLIES);
+	ask(c, node, OP_APPEND, "k", large, append);
+	c->nodes[node].core->config.has_room = has_no_room;
+	crash(c, first);
+	pass(c, USEC_PER_SEC);
+
+	assert_int_equal(stats_of(c, node).ops_forwarded, 1);
+	assert_int_equal(c->answers, 4);
+	assert_int_equal(c->result.status, KV_OK);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -526,6 +547,7 @@ int main(void)
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write),
 		cmocka_unit_test(a_retry_waits_for_memory_and_then_finds_its_first_try),
+		cmocka_unit_test(a_write_that_was_taken_back_is_not_refused_for_memory),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
