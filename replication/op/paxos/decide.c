@@ -248,6 +248,13 @@ static void update_cancel(struct node_core *core, struct op *op, const struct re
 		update_accept(core, op, m, ACCEPT_MINE, &update_cancellation);
 }
 
+/** True if C has made a value that is larger than M and the operand together, as a write at a far offset does. */
+static bool is_padded(const struct op *op, const struct record *m, const struct write_effect *c)
+{
+	size_t given_size = m->value.size + blob_slice(op->write.value).size;
+	return c->status == KV_OK && blob_slice(c->value).size > given_size + MEMORY_TRIFLE_SIZE;
+}
+
 static void update_write(struct node_core *core, struct op *op, const struct record *m)
 {
 	struct write_effect c;
@@ -274,6 +281,10 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		op_free(core, op);
 		return;
 	}
+
+	if (is_padded(op, m, &c) && op_ends_without_room(core, op, c.value->size))
+		return;
+
 	if (c.status == KV_OK) {
 		update_accept(core, op, m, ACCEPT_MINE, &c);
 	} else if (c.lacks_pages) {

@@ -358,6 +358,22 @@ static void a_retry_waits_for_memory_and_then_finds_its_first_try(void **state)
 	cluster_free(c);
 }
 
+static void a_write_at_a_far_offset_asks_for_the_memory_of_its_result(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct msg_request splice = {.level = LEVEL_STRONG,
+				     .update = {.action = UPDATE_SPLICE, .offset = 4 * MEMORY_TRIFLE_SIZE}};
+
+	c->nodes[0].core->config.has_room = has_no_room;
+	assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_OVERLOADED);
+	assert_int_equal(result_lacked_size(&c->result), splice.update.offset + 1);
+	assert_int_equal(call(c, 1, OP_GET, "k", NULL, (struct msg_request){.level = LEVEL_STRONG}), KV_NOT_FOUND);
+
+	splice.local.room = splice.update.offset + 1;
+	assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_OK);
+	cluster_free(c);
+}
+
 /** The replica missed what lies between versions 20 and 40, and the lineage of 40 does not tell. */
 static void a_search_ends_at_a_gap_between_copies(void **state)
 {
@@ -548,6 +564,7 @@ int main(void)
 		cmocka_unit_test(a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write),
 		cmocka_unit_test(a_retry_waits_for_memory_and_then_finds_its_first_try),
 		cmocka_unit_test(a_write_that_was_taken_back_is_not_refused_for_memory),
+		cmocka_unit_test(a_write_at_a_far_offset_asks_for_the_memory_of_its_result),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
