@@ -132,6 +132,16 @@ def pages_of_scans_wait_for_memory(c):
     equal(set().union(*statuses) - {OVERLOADED}, {wire.OK})
 
 
+def small_commands_that_make_large_values_take_turns(c):
+    def ask(key):
+        with connect(c) as r:
+            # A slow machine may miss the deadline, so that is tried again.
+            return wait_for('a reply', lambda: r('EVAL', script, 1, key, 32 * SIZE - 1) == ':1', PATIENCE)
+    script = "redis.call('SETBIT', KEYS[1], ARGV[1], 1) return redis.call('DEL', KEYS[1])"
+    keys = [f'bits{n}' for n in range(8 * CLIENTS)]
+    in_little_memory(c, *[lambda key=key: ask(key) for key in keys])
+
+
 def the_heap_of_a_script_is_in_the_account(c):
     heap_size = 24 << 20
     script = ("local kept = {} for i = 1, ARGV[1] / 2^20 do kept[i] = string.rep(string.char(i), 2^20) end "
@@ -156,7 +166,7 @@ def the_heap_of_a_script_is_in_the_account(c):
 TESTS = [the_heap_of_a_script_is_in_the_account, exists_holds_no_values, an_mget_stops_at_its_limit,
          so_does_an_eventual_one, so_does_a_script, so_does_a_transaction, mgets_that_fit_all_succeed,
          many_eventual_mgets_count_the_values_that_come_early, eventual_mgets_that_fit_all_succeed,
-         pages_of_scans_wait_for_memory]
+         pages_of_scans_wait_for_memory, small_commands_that_make_large_values_take_turns]
 
 
 def main(kvctl, kvd):

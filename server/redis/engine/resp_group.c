@@ -813,11 +813,14 @@ static bool take_step(struct group *g)
 	KV_UNREACHABLE("a group that is over has been freed");
 }
 
+/** True if the last step has made values that the account does not cover. They are freed before another group can do the same. */
+static bool is_overdrawn(const struct group *g) { return g->a.phase == PHASE_EXECUTE && g->memory.lacked_size > 0; }
+
 static void advance(struct resp_timer *timer)
 {
 	struct group *g = container_of(timer, struct group, timer);
-	while (take_step(g)) {
-		if (resp_engine_must_yield(g->engine)) {
+	while (take_step(g) || is_overdrawn(g)) {
+		if (resp_engine_must_yield(g->engine) && !is_overdrawn(g)) {
 			resp_timer_yield(g->engine, timer);
 			return;
 		}
