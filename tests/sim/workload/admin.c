@@ -542,8 +542,30 @@ static bool finishes_something(struct sim *sim)
 	return true;
 }
 
+static bool is_on_a_machine(const struct sim *sim, const struct uuid *uuid)
+{
+	for (uint32_t i = 0; i < sim->options.node_count; i++)
+		if (uuid_equal(&sim->nodes[i].uuid, uuid))
+			return true;
+	return false;
+}
+
+/*
+ * A request to join can outlive its node: that was discarded and erased meanwhile, and the map has given its index away, and so
+ * forgotten it. The cluster then has a member that never answers, and the operator treats it like any other that has died.
+ */
+static void buries_erased(struct sim *sim)
+{
+	const struct map_desc *d = &sim->maps.newest->desc;
+	for (const struct map_node *node = d->nodes; node < d->nodes + d->node_count; node++)
+		if (node->state != NODE_REMOVED && maps_is_succeeded(&sim->maps, &node->uuid) &&
+		    !is_on_a_machine(sim, &node->uuid))
+			maps_bury(&sim->maps, &node->uuid);
+}
+
 static void finishes(struct sim *sim, struct sim_event *event)
 {
+	buries_erased(sim);
 	gives_seeds(sim);
 	starts_spares(sim);
 	if (!sim->admin.busy)
