@@ -56,7 +56,7 @@ void link_close(struct link *link)
 	timer_clear(link->set, &link->timer);
 	timer_clear(link->set, &link->lag_timer);
 	timer_clear(link->set, &link->backlog_timer);
-	link->queue.takes_turns = false;
+	link->queue.takes_turns = link->queue.pays_back = false;
 	report_count(&link->set->counters.connections, link->state == LINK_OPEN ? -1 : 0);
 	client_loop_remove(&link->set->loop, &link->source);
 	transport_close(&link->transport);

@@ -168,14 +168,47 @@ static void on_backlog(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, backlog_timer);
 	link->queue.takes_turns = true;
+	link->queue.pays_back = false;
 	link_mark_dirty(link);
+}
+
+/** LANE is not empty. */
+static bool has_tightest_left(const struct send_queue *q, enum send_lane lane)
+{
+	return q->tightest[lane].timeout_ms == 0 ||
+	       try_of(ilist_first(&q->lanes[lane]))->number > q->tightest[lane].number;
+}
+
+/** Ends the paying back before a request that would otherwise pass has waited for too much of its timeout. */
+static void limit_paying_back(struct link *link)
+{
+	const struct send_queue *q = &link->queue;
+	const struct ilist *oldest = oldest_lane(q);
+	usec_t until_us = link->backlog_timer.item.key;
+
+	for (enum send_lane lane = SEND_HURRIED; lane <= SEND_BLOCKING; lane++) {
+		const struct link_try *t = try_of(ilist_first(&q->lanes[lane]));
+		if (!t || &q->lanes[lane] == oldest)
+			continue;
+
+		/* A default timeout waits for its turn. The first has waited longest, but one behind it may have less time. */
+		uint32_t timeout_ms = t->keeps_place ? UINT32_MAX : t->timeout_ms;
+		if (!has_tightest_left(q, lane))
+			timeout_ms = MIN(timeout_ms, q->tightest[lane].timeout_ms);
+		until_us = MIN(until_us, t->queued_us + timeout_ms * USEC_PER_MSEC / SEND_PAYING_SHARE);
+	}
+
+	if (until_us < link->backlog_timer.item.key)
+		timer_set(link->set, &link->backlog_timer, until_us);
 }
 
 static void watch_backlog(struct link *link, usec_t now_us)
 {
 	if (link->queue.count == 0) {
-		link->queue.takes_turns = false;
+		link->queue.takes_turns = link->queue.pays_back = false;
 		timer_clear(link->set, &link->backlog_timer);
+	} else if (link->queue.pays_back) {
+		limit_paying_back(link);
 	} else if (!link->queue.takes_turns && !iheap_contains(&link->backlog_timer.item)) {
 		link->backlog_timer.fire = on_backlog;
 		timer_set(link->set, &link->backlog_timer, now_us + SEND_BACKLOG_MS * USEC_PER_MSEC);
@@ -199,7 +232,9 @@ void link_pay_back(struct link *link, const struct link_try *t, size_t response_
 		return;
 
 	q->takes_turns = false;
+	q->pays_back = true;
 	timer_set(link->set, &link->backlog_timer, until_us);
+	limit_paying_back(link);
 }
 
 static void link_fill(struct link *link)
@@ -297,6 +332,14 @@ static struct ilink *place_for(struct ilist *lane, const struct link_try *t)
 	return l ? l->prev : lane->head.prev;
 }
 
+/** T has just entered its lane. */
+static void note_timeout(struct send_queue *q, const struct link_try *t)
+{
+	struct send_tightest *tightest = &q->tightest[t->lane];
+	if (has_tightest_left(q, t->lane) || t->timeout_ms <= tightest->timeout_ms)
+		*tightest = (struct send_tightest){.timeout_ms = t->timeout_ms, .number = t->number};
+}
+
 void link_submit(struct link *link, struct link_try *t)
 {
 	KV_ASSERT(!link->draining && t->lane < SEND_LANES);
@@ -308,6 +351,8 @@ void link_submit(struct link *link, struct link_try *t)
 	ilist_insert_after(place_for(&link->queue.lanes[t->lane], t), &t->in_queue);
 	link->queue.count++;
 	t->number = link->queue.entered_count++;
+	if (!t->keeps_place)
+		note_timeout(&link->queue, t);
 	link_mark_dirty(link);
 }
 

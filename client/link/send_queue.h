@@ -8,7 +8,8 @@
  *
  * A place is not a fair share if requests differ in size: 16 threads that put 1 MB each would leave a burst of small puts 1% of the connection.
  * So a request that has passed older ones pays back the time that its bytes have taken. If the 16 MB take 0.2 s, the queue is in order for the
- * next 0.2 s. Neither side then takes more than about twice as long as if it had been sent first.
+ * next 0.2 s. Neither side then takes more than about twice as long as if it had been sent first. But nobody
+ * waits for that for more than a small part of their timeout.
  *
  * Requests of one key share a lane (client/engine/order.h). Nothing is owned, and nothing fails.
  */
@@ -21,6 +22,8 @@
 enum {
 	SEND_HURRIED_MS_MAX = 5000,
 	SEND_BACKLOG_MS = 50, /* for which requests have been left in the queue, until it has a backlog */
+	SEND_PAYING_SHARE =
+		8, /* a request waits for at most this fraction of its timeout while the queue pays back */
 	SEND_BYTE_US_MAX =
 		8, /* 1 Mbit/s; a request that takes longer has waited for something else than its bytes */
 };
@@ -41,6 +44,11 @@ struct send_queue {
 	uint64_t entered_count;
 	size_t usual_size; /* a moving average, of a request with its response */
 	bool takes_turns;  /* it has a backlog, and nothing to pay back */
+	bool pays_back;
+	struct send_tightest {
+		uint32_t timeout_ms;
+		uint64_t number;
+	} tightest[SEND_LANES]; /* the last request with the shortest timeout, unless it has left */
 	enum send_lane turn;
 };
 

@@ -29,6 +29,10 @@ STORIES = [
       for name, mix in (('blocking_large_puts_leave_a_burst_its_share', 'put'),
                         ('blocking_large_gets_leave_a_burst_its_share', 'get'))),
 
+    ('hurried_large_puts_do_not_time_out_for_the_sake_of_a_burst', 4000, Program(rtt_ms=2, client_mbit=56, jobs=(
+        Job('put,del', threads=6, rounds=40, keys=12, in_order=1, size=58_899, level='strong', timeout_ms=100),
+        BURST._replace(width=1061, threads=17, keys=52, in_order=1, size=48, start_ms=0)))),
+
     ('a_blocking_large_put_passes_a_distant_burst', 300, Program(rtt_ms=80, zoned=1, jobs=(
         Job('put', rounds=5, size=1_000_000, level='strong', start_ms=300), BURST._replace(timeout_ms=0)))),
 
