@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from itertools import cycle
 from pathlib import Path
 
-from cost_cluster import CODE, Cluster, Figures
+from cost_cluster import CODE, NODES, Cluster, Figures
 from cost_requests import KINDS, LIVES, SHARDED
 from lockstep import Conductor
 
@@ -34,6 +34,8 @@ TOLERANCES = {
     'messages': (0, 0.03),
     'handovers': (0, 0.03),
 }
+HEARTBEAT_ROUND = 2 * NODES * (NODES - 1)  # messages, which are more than that amount if few requests are counted
+COUNTS = {kind.name: kind.count for kind in KINDS + SHARDED + LIVES}
 FUNCTIONS_SHOWN = 8
 LIFE_PARTITIONS = 16  # so that one purge covers many keys, as it does in a real store
 
@@ -84,7 +86,7 @@ def read_limits(path: Path) -> Limits:
             limits[kind, figure] = float(ratio)
         except ValueError:
             sys.exit(f'{path}:{number}: a line needs a request, a figure, a ratio and a reason')
-        if figure not in TOLERANCES or kind not in (known.name for known in KINDS + SHARDED + LIVES):
+        if figure not in TOLERANCES or kind not in COUNTS:
             sys.exit(f'{path}:{number}: the gate does not count "{kind} {figure}"; use the names in its table')
     return limits
 
@@ -104,6 +106,9 @@ def excesses(kind: str, old: Figures, new: Figures, limits: Limits) -> list[str]
     found = []
     for figure, now in new.items():
         part, amount = TOLERANCES[figure]
+        if figure == 'messages':
+            amount = max(amount, (HEARTBEAT_ROUND + 0.5) / COUNTS[kind])
+
         limit = old[figure] * limits.get((kind, figure), 1)
         if now > limit * (1 + part) + amount:
             ratio = f', a ratio of {now / old[figure]:.3f}' if old[figure] else ''
