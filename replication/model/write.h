@@ -46,6 +46,7 @@ struct write_effect {
 	bool tombstone;
 	uint8_t found;        /* enum life_found */
 	uint8_t manner;       /* enum write_manner */
+	uint32_t lacked_size; /* turned away because a new value of this size found no memory */
 	struct blob *value;   /* the new value, even if it has already expired; the caller owns the reference */
 	uint64_t result;      /* for record.result, from which a retry gets its response */
 	enum value_type type; /* the new value's type */

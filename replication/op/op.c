@@ -566,7 +566,7 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	op_answer(core, op, m);
 }
 
-bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
+bool op_lacks_memory(struct node_core *core, const struct op *op, size_t size)
 {
 	if (size <= op->best.rec.value.size || op->answered)
 		return false;
@@ -589,12 +589,22 @@ bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
 
 	/* Replicas remember an earlier try only for seconds, so its retry does not queue behind new requests. */
 	bool ends_doubt = op->retry && op->opcode != OP_GET;
-	if (request_has_room(core, op->room, /* has_reserve= */ op->remote || ends_doubt, size))
-		return false;
+	return !request_has_room(core, op->room, /* has_reserve= */ op->remote || ends_doubt, size);
+}
 
+void op_end_for_memory(struct node_core *core, struct op *op, size_t size)
+{
 	op->lacked_size = (uint32_t)MIN(size, (size_t)UINT32_MAX);
 	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ false, ROOM_LACKING_TEXT);
 	op_free(core, op);
+}
+
+bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
+{
+	if (!op_lacks_memory(core, op, size))
+		return false;
+
+	op_end_for_memory(core, op, size);
 	return true;
 }
 

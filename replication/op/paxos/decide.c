@@ -8,6 +8,7 @@
  * request may be at work elsewhere, the failure is written as its outcome.
  */
 #include "base/mutant.h"
+#include "replication/core/room.h"
 #include "replication/op/local.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fate.h"
@@ -47,6 +48,13 @@ static int64_t update_growth(const struct op *op, const struct record *m, bool v
 	return root_has_not_grown(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth;
 }
 
+/** True if C has made a value that is larger than M and the operand together, as a write at a far offset does. */
+static bool is_padded(const struct op *op, const struct record *m, const struct write_effect *c)
+{
+	size_t given_size = m->value.size + blob_slice(op->write.value).size;
+	return c->status == KV_OK && blob_slice(c->value).size > given_size + MEMORY_TRIFLE_SIZE;
+}
+
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
 		   struct write_effect *ret)
 {
@@ -65,6 +73,14 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	blob_unref(op->paxos.reply);
 	op->paxos.made = ret->value;
 	op->paxos.reply = ret->reply;
+
+	if (is_padded(op, m, ret) && op_lacks_memory(core, op, ret->value->size)) {
+		*ret = (struct write_effect){.status = KV_OVERLOADED,
+					     .text = ROOM_LACKING_TEXT,
+					     .lacked_size = (uint32_t)ret->value->size};
+		blob_unref(TAKE_PTR(op->paxos.made));
+	}
+
 	if (COVER_IF(ret->is_full && visible && core_awaits_flush(core, op->bucket, m->type, m->value),
 		     page_write_lacks_room))
 		*ret = (struct write_effect){
@@ -248,13 +264,6 @@ static void update_cancel(struct node_core *core, struct op *op, const struct re
 		update_accept(core, op, m, ACCEPT_MINE, &update_cancellation);
 }
 
-/** True if C has made a value that is larger than M and the operand together, as a write at a far offset does. */
-static bool is_padded(const struct op *op, const struct record *m, const struct write_effect *c)
-{
-	size_t given_size = m->value.size + blob_slice(op->write.value).size;
-	return c->status == KV_OK && blob_slice(c->value).size > given_size + MEMORY_TRIFLE_SIZE;
-}
-
 static void update_write(struct node_core *core, struct op *op, const struct record *m)
 {
 	struct write_effect c;
@@ -282,11 +291,10 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		return;
 	}
 
-	if (is_padded(op, m, &c) && op_ends_without_room(core, op, c.value->size))
-		return;
-
 	if (c.status == KV_OK) {
 		update_accept(core, op, m, ACCEPT_MINE, &c);
+	} else if (c.lacked_size > 0) {
+		op_end_for_memory(core, op, c.lacked_size);
 	} else if (c.lacks_pages) {
 		combine_fetch(core, op, m);
 	} else if (write_is_turned_away(&c)) {

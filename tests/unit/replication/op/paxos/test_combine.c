@@ -374,6 +374,28 @@ static void a_write_at_a_far_offset_asks_for_the_memory_of_its_result(void **sta
 	cluster_free(c);
 }
 
+static void a_write_at_a_far_offset_joins_a_ballot_only_if_there_is_memory(void **state)
+{
+	for (int has_room = 0; has_room <= 1; has_room++) {
+		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		if (!has_room)
+			c->nodes[0].core->config.has_room = has_no_room;
+
+		struct msg_request splice = add_of(queue_adds(c, 1), 1);
+		splice.delta = 0;
+		splice.update.action = UPDATE_SPLICE;
+		splice.update.offset = 4 * MEMORY_TRIFLE_SIZE;
+		ask(c, 0, OP_UPDATE, "k", "v", splice);
+		release_kept(c);
+
+		assert_int_equal(c->answers, 2);
+		assert_non_null(heard_sum(c, 1));
+		assert_int_equal(c->result.status, has_room ? KV_OK : KV_OVERLOADED);
+		assert_int_equal(stats_of(c, 0).ballots_combined, has_room);
+		cluster_free(c);
+	}
+}
+
 /** The replica missed what lies between versions 20 and 40, and the lineage of 40 does not tell. */
 static void a_search_ends_at_a_gap_between_copies(void **state)
 {
@@ -565,6 +587,7 @@ int main(void)
 		cmocka_unit_test(a_retry_waits_for_memory_and_then_finds_its_first_try),
 		cmocka_unit_test(a_write_that_was_taken_back_is_not_refused_for_memory),
 		cmocka_unit_test(a_write_at_a_far_offset_asks_for_the_memory_of_its_result),
+		cmocka_unit_test(a_write_at_a_far_offset_joins_a_ballot_only_if_there_is_memory),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
