@@ -7,7 +7,6 @@
 struct chain {
 	struct hmap_node node;
 	uint64_t id;
-	uint32_t entered;     /* the highest index so far; none below it was missing */
 	uint32_t decided;     /* no write up to this index can be evaluated again */
 	struct ilist members; /* by index */
 	struct ilink idle_link;
@@ -63,6 +62,13 @@ void chains_release(struct chains *all)
 	hmap_release(&all->by_id);
 }
 
+/** A write that has left undecided, as one does that lacks memory, may come again once its successors have left too. */
+static uint32_t next_index(const struct chain *chain)
+{
+	const struct chain_member *last = member_at(ilist_last(&chain->members));
+	return MAX(chain->decided, last ? last->place.index : 0) + 1;
+}
+
 void chain_enter(struct node_core *core, struct chain_member *member)
 {
 	if (!chain_has(member) || member->chain)
@@ -74,14 +80,13 @@ void chain_enter(struct node_core *core, struct chain_member *member)
 		chain = add(all, member->place.id);
 
 	/* Its predecessor was refused on the way, was overtaken, or went to another node. */
-	if (COVER_IF(!chain || member->place.index != chain->entered + 1, chain_gap))
+	if (COVER_IF(!chain || member->place.index != next_index(chain), chain_gap))
 		return;
 
 	if (ilink_is_linked(&chain->idle_link)) {
 		ilist_remove(&chain->idle_link);
 		all->idle_count--;
 	}
-	chain->entered++;
 	member->chain = chain;
 	ilist_push_back(&chain->members, &member->link);
 }

@@ -3,8 +3,8 @@
  * An exhaustive model of chains (replication/op/chain.h). The key is an atomic register that remembers request IDs.
  *
  * A client pipelines three writes. At any time it may send those without a response again, as a new chain at another coordinator, while the old
- * ones go on. Any request or response may be lost, a coordinator may give any write up, and any condition may fail. A ballot is one step
- * for each of its writes, which allows more than the real one does.
+ * ones go on. Any request or response may be lost, a coordinator may give any write up and take it again, and any condition may fail.
+ * A ballot is one step for each of its writes, which allows more than the real one does.
  *
  * The specification: a write is evaluated after all earlier ones, and never after a later one.
  *
@@ -82,7 +82,7 @@ class Model : public Explorer<State>
 
 	void advance(State s, int c, int w)
 	{
-		if (s.tries[c][w] == SENT) {
+		if (s.tries[c][w] == SENT || s.tries[c][w] == ENDED) {
 			move(s, c, w, ARRIVED);
 		} else if (s.tries[c][w] == DECIDED) {
 			s.heard |= uint8_t(1 << w);

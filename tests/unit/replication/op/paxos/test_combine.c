@@ -396,6 +396,35 @@ static void a_write_at_a_far_offset_joins_a_ballot_only_if_there_is_memory(void 
 	}
 }
 
+/** Write INDEX of one chain, which extends the value by several trifles. */
+static struct msg_request chained_splice(hlc_t t0, uint32_t index)
+{
+	struct msg_request r = add_of(t0, index);
+	r.delta = 0;
+	r.chain = (struct msg_chain){.id = 7, .index = index};
+	r.update.action = UPDATE_SPLICE;
+	r.update.offset = index * 4 * MEMORY_TRIFLE_SIZE;
+	return r;
+}
+
+static void a_chained_write_that_has_waited_for_memory_keeps_its_place(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	hlc_t t0 = clock_of(c, 0) - 1;
+	c->nodes[0].core->config.has_room = has_no_room;
+
+	for (uint32_t index = 1; index <= 2; index++) {
+		struct msg_request splice = chained_splice(t0, index);
+		assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_OVERLOADED);
+		splice.local.room = splice.update.offset + 1;
+		assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", chained_splice(t0, index + 1)), KV_CONFLICT);
+
+		assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_OK);
+		assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_CONFLICT);
+	}
+	cluster_free(c);
+}
+
 /** The replica missed what lies between versions 20 and 40, and the lineage of 40 does not tell. */
 static void a_search_ends_at_a_gap_between_copies(void **state)
 {
@@ -588,6 +617,7 @@ int main(void)
 		cmocka_unit_test(a_write_that_was_taken_back_is_not_refused_for_memory),
 		cmocka_unit_test(a_write_at_a_far_offset_asks_for_the_memory_of_its_result),
 		cmocka_unit_test(a_write_at_a_far_offset_joins_a_ballot_only_if_there_is_memory),
+		cmocka_unit_test(a_chained_write_that_has_waited_for_memory_keeps_its_place),
 		cmocka_unit_test(a_search_ends_at_a_gap_between_copies),
 		cmocka_unit_test(a_preempted_replica_delegates_while_the_key_is_busy),
 		cmocka_unit_test(a_delegated_write_without_a_response_is_taken_back_and_counts_once),
