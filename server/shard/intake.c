@@ -24,8 +24,7 @@ struct intake_kept {
 	usec_t time_us; /* until its deadline */
 	size_t charged;
 	bool writes;
-	bool is_chained_retry; /* its chain takes it only once, and a second run would end in doubt */
-	bool glanced;          /* its key's memory was asked for */
+	bool glanced; /* its key's memory was asked for */
 	struct frame_header header;
 	uint8_t body[];
 };
@@ -146,8 +145,10 @@ static void expire_after(struct intake_kept *w, usec_t patience_us)
 /** A read may use more of its time, since it cannot end in doubt. */
 static void wait_for_memory(struct intake_kept *w, size_t size)
 {
+	usec_t patience_us = w->writes ? w->time_us / 3 : w->time_us / 4 * 3;
+	w->space.gives_up_us = w->ticket.arrived_us + patience_us;
 	workspace_wait(&w->space, workspace_plenty(size));
-	expire_after(w, w->writes ? w->time_us / 3 : w->time_us / 4 * 3);
+	expire_after(w, patience_us);
 }
 
 static void on_memory(struct workspace *space)
@@ -160,7 +161,7 @@ static void on_memory(struct workspace *space)
 bool intake_takes_back(struct intake_kept *w, size_t lacked_size)
 {
 	/* If it had that memory here, another node has lacked it. */
-	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining && !w->is_chained_retry;
+	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining;
 	if (waits)
 		wait_for_memory(w, lacked_size);
 	else
@@ -224,7 +225,6 @@ static struct intake_kept *keep(struct shard *s, const struct conn *c, const str
 				  .level = request_level(msg),
 				  .time_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC,
 				  .writes = request_writes(msg),
-				  .is_chained_retry = msg->request.chain.id != 0 && request_is_retry(&msg->request),
 				  .header = *header};
 	ilist_push_back(&s->intake.kept, &w->link);
 

@@ -12,8 +12,10 @@ static const unsigned reserves[BUDGET_USES] = {
 void budget_init(struct budget *budget, uint64_t limit)
 {
 	*budget = (struct budget){.limit = limit, .mutex = PTHREAD_MUTEX_INITIALIZER};
-	for (int stage = 0; stage < WORKSPACE_STAGES; stage++)
+	for (int stage = 0; stage < WORKSPACE_STAGES; stage++) {
 		ilist_init(&budget->queues[stage].waiting);
+		ilist_init(&budget->queues[stage].urgent);
+	}
 }
 
 uint64_t budget_used(const struct budget *budget)

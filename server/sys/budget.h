@@ -44,6 +44,8 @@ struct budget {
 	pthread_mutex_t mutex;
 	struct budget_queue {
 		struct ilist waiting; /* oldest first */
+		struct ilist urgent;  /* those of them that will give up, soonest first */
+		bool has_served_oldest;
 		_Atomic uint32_t count;
 		bool has_leader;
 	} queues[WORKSPACE_STAGES];

@@ -17,6 +17,11 @@ static struct workspace *workspace_at(struct ilink *link)
 	return link ? container_of(link, struct workspace, link) : NULL;
 }
 
+static struct workspace *urgent_at(struct ilink *link)
+{
+	return link ? container_of(link, struct workspace, urgent_link) : NULL;
+}
+
 static enum budget_use use_of(enum workspace_stage stage)
 {
 	return stage == WORKSPACE_INPUT ? BUDGET_INPUT : BUDGET_REPLIES;
@@ -77,7 +82,44 @@ static bool take_lead(struct budget *budget, enum workspace_stage stage)
 	return true;
 }
 
-/** With the mutex held. False if W, the oldest, has to wait on. */
+/** With the mutex held. NULL if nobody waits. */
+static struct workspace *next_in(const struct budget_queue *queue)
+{
+	struct workspace *most_urgent = urgent_at(ilist_first(&queue->urgent));
+	return most_urgent && queue->has_served_oldest ? most_urgent : workspace_at(ilist_first(&queue->waiting));
+}
+
+/** With the mutex held. */
+static void enter_queue(struct budget *budget, struct workspace *w)
+{
+	struct budget_queue *queue = &budget->queues[w->stage];
+	struct ilink *younger = w->age != 0 ? ilist_first(&queue->waiting) : NULL;
+	while (younger && workspace_at(younger)->age < w->age)
+		younger = ilist_next(&queue->waiting, younger);
+	if (w->age == 0)
+		w->age = ++budget->last_age;
+	ilist_insert_after(younger ? younger->prev : queue->waiting.head.prev, &w->link);
+	queue->count++;
+
+	if (w->gives_up_us == 0)
+		return;
+
+	struct ilink *sooner = ilist_last(&queue->urgent);
+	while (sooner && urgent_at(sooner)->gives_up_us > w->gives_up_us)
+		sooner = ilist_prev(&queue->urgent, sooner);
+	ilist_insert_after(sooner ? sooner : &queue->urgent.head, &w->urgent_link);
+}
+
+/** With the mutex held. */
+static void leave_queue(struct budget_queue *queue, struct workspace *w)
+{
+	ilist_remove(&w->link);
+	if (ilink_is_linked(&w->urgent_link))
+		ilist_remove(&w->urgent_link);
+	queue->count--;
+}
+
+/** With the mutex held. False if W, whose turn it is, has to wait on. */
 static bool give_turn(struct budget *budget, struct workspace *w)
 {
 	bool has_reserve =
@@ -99,10 +141,9 @@ void workspace_hand_out(struct budget *budget)
 
 	pthread_mutex_lock(&budget->mutex);
 	for (struct budget_queue *queue = budget->queues; queue < budget->queues + WORKSPACE_STAGES; queue++) {
-		for (struct workspace *w;
-		     (w = workspace_at(ilist_first(&queue->waiting))) && give_turn(budget, w);) {
-			ilist_remove(&w->link);
-			queue->count--;
+		for (struct workspace *w; (w = next_in(queue)) && give_turn(budget, w);) {
+			queue->has_served_oldest = &w->link == ilist_first(&queue->waiting);
+			leave_queue(queue, w);
 			ilist_push_back(&w->desk->served, &w->link);
 			if (!atomic_exchange(&w->desk->has_served, true))
 				w->desk->wake(w->desk);
@@ -144,7 +185,6 @@ bool workspace_resize(struct workspace *w, size_t size)
 void workspace_wait(struct workspace *w, size_t size)
 {
 	struct budget *budget = w->desk->budget;
-	struct budget_queue *queue = &budget->queues[w->stage];
 	KV_ASSERT(!w->waits && !w->leads && w->resume);
 
 	/* BUDGET_REPLIES has to empty by itself. */
@@ -157,13 +197,7 @@ void workspace_wait(struct workspace *w, size_t size)
 	w->turn = TURN_QUEUED;
 
 	pthread_mutex_lock(&budget->mutex);
-	struct ilink *younger = w->age != 0 ? ilist_first(&queue->waiting) : NULL;
-	while (younger && workspace_at(younger)->age < w->age)
-		younger = ilist_next(&queue->waiting, younger);
-	if (w->age == 0)
-		w->age = ++budget->last_age;
-	ilist_insert_after(younger ? younger->prev : queue->waiting.head.prev, &w->link);
-	queue->count++;
+	enter_queue(budget, w);
 	pthread_mutex_unlock(&budget->mutex);
 
 	w->desk->wake(w->desk);
@@ -172,11 +206,13 @@ void workspace_wait(struct workspace *w, size_t size)
 /** With the mutex held. W stops waiting, and keeps what it has been given. */
 static void end_wait(struct budget *budget, struct workspace *w)
 {
-	ilist_remove(&w->link);
+	if (w->turn == TURN_QUEUED)
+		leave_queue(&budget->queues[w->stage], w);
+	else
+		ilist_remove(&w->link); /* from its desk */
+
 	w->waits = false;
 	w->leads = w->turn == TURN_LEADS;
-	if (w->turn == TURN_QUEUED)
-		budget->queues[w->stage].count--;
 	if (w->turn == TURN_FITS)
 		w->charged += w->wanted;
 }

@@ -8,6 +8,9 @@
  * So they wait in the order of their age. If the oldest does not fit, it goes on regardless, as the leader, which works outside the account
  * within the limits of one request. The next leader follows when it has ended and the unread replies have room. Small requests pass the queue.
  *
+ * Some can wait for only a part of their deadline, and their retries start at the back. Behind those that wait longer, they would never be
+ * served. So every other turn goes to the one that will give up first.
+ *
  * A request passes two stages, each with its own queue and leader: it is received, and then it runs. There is no deadlock, since a leader
  * waits only for a later stage, for disks, for other nodes' reserves (budget.h), and for clients to read, which are cut if they do not.
  * Whoever waits must hold nothing else that a leader may need: no lock, claim or process.
@@ -33,18 +36,19 @@ struct workspace_desk {
 	_Atomic bool has_served;
 };
 
-/** The owner sets the first three, and zeroes the rest. */
+/** The owner sets the first three, may set the fourth before a wait, and zeroes the rest. */
 struct workspace {
 	struct workspace_desk *desk;
 	enum workspace_stage stage;
 	void (*resume)(struct workspace *w);
-	bool waits, leads; /* read-only, and the next */
-	size_t reserved;   /* what it has waited for; it stays charged until the release */
-	size_t charged;    /* private, and below */
+	usec_t gives_up_us; /* when the owner will release it if it still waits; 0: never */
+	bool waits, leads;  /* read-only, and the next */
+	size_t reserved;    /* what it has waited for; it stays charged until the release */
+	size_t charged;     /* private, and below */
 	uint64_t age;
 	size_t wanted;
 	enum { TURN_QUEUED, TURN_FITS, TURN_LEADS } turn;
-	struct ilink link;
+	struct ilink link, urgent_link;
 };
 
 void workspace_desk_init(struct workspace_desk *desk, struct budget *budget,

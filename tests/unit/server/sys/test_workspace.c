@@ -84,6 +84,15 @@ static void a_request_that_needs_more_keeps_its_age(void **state)
 	assert_served("0 ");
 }
 
+static void the_oldest_and_the_most_urgent_take_turns(void **state)
+{
+	spaces[2].gives_up_us = 2 * USEC_PER_SEC;
+	spaces[3].gives_up_us = USEC_PER_SEC;
+	for (int i = 0; i < SPACES; i++)
+		workspace_wait(&spaces[i], MIB);
+	assert_served("0 3 1 2 ");
+}
+
 static void the_next_leader_waits_for_replies_to_be_read(void **state)
 {
 	budget_charge(&budget, BUDGET_REPLIES, 2 * LIMIT);
@@ -115,6 +124,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_request_that_would_fit_does_not_overtake, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(requests_beyond_the_limit_run_one_at_a_time, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_request_that_needs_more_keeps_its_age, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(the_oldest_and_the_most_urgent_take_turns, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_next_leader_waits_for_replies_to_be_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(clients_do_not_take_what_other_nodes_need, set_up, tear_down),
 	};
