@@ -172,17 +172,28 @@ static void on_backlog(struct timer *timer)
 	link_mark_dirty(link);
 }
 
-/** LANE is not empty. */
-static bool has_tightest_left(const struct send_queue *q, enum send_lane lane)
+/** A default timeout waits for its turn. */
+static uint32_t patience_ms(const struct link_try *t) { return t->keeps_place ? UINT32_MAX : t->timeout_ms; }
+
+/** The shortest patience in LANE, which is not empty. */
+static uint32_t least_patience_ms(struct send_queue *q, enum send_lane lane)
 {
-	return q->tightest[lane].timeout_ms == 0 ||
-	       try_of(ilist_first(&q->lanes[lane]))->number > q->tightest[lane].number;
+	struct ilink *tightest = q->tightest[lane];
+	if (!tightest) {
+		tightest = ilist_first(&q->lanes[lane]);
+		for (struct ilink *l = tightest; l; l = ilist_next(&q->lanes[lane], l)) {
+			if (patience_ms(try_of(l)) <= patience_ms(try_of(tightest)))
+				tightest = l;
+		}
+		q->tightest[lane] = tightest;
+	}
+	return patience_ms(try_of(tightest));
 }
 
 /** Ends the paying back before a request that would otherwise pass has waited for too much of its timeout. */
 static void limit_paying_back(struct link *link)
 {
-	const struct send_queue *q = &link->queue;
+	struct send_queue *q = &link->queue;
 	const struct ilist *oldest = oldest_lane(q);
 	usec_t until_us = link->backlog_timer.item.key;
 
@@ -191,11 +202,9 @@ static void limit_paying_back(struct link *link)
 		if (!t || &q->lanes[lane] == oldest)
 			continue;
 
-		/* A default timeout waits for its turn. The first has waited longest, but one behind it may have less time. */
-		uint32_t timeout_ms = t->keeps_place ? UINT32_MAX : t->timeout_ms;
-		if (!has_tightest_left(q, lane))
-			timeout_ms = MIN(timeout_ms, q->tightest[lane].timeout_ms);
-		until_us = MIN(until_us, t->queued_us + timeout_ms * USEC_PER_MSEC / SEND_PAYING_SHARE);
+		/* The first has waited longest, but one behind it may have less time. */
+		until_us = MIN(until_us,
+			       t->queued_us + least_patience_ms(q, lane) * USEC_PER_MSEC / SEND_PAYING_SHARE);
 	}
 
 	if (until_us < link->backlog_timer.item.key)
@@ -333,11 +342,11 @@ static struct ilink *place_for(struct ilist *lane, const struct link_try *t)
 }
 
 /** T has just entered its lane. */
-static void note_timeout(struct send_queue *q, const struct link_try *t)
+static void note_timeout(struct send_queue *q, struct link_try *t)
 {
-	struct send_tightest *tightest = &q->tightest[t->lane];
-	if (has_tightest_left(q, t->lane) || t->timeout_ms <= tightest->timeout_ms)
-		*tightest = (struct send_tightest){.timeout_ms = t->timeout_ms, .number = t->number};
+	const struct link_try *tightest = try_of(q->tightest[t->lane]);
+	if (tightest && patience_ms(t) <= patience_ms(tightest))
+		q->tightest[t->lane] = &t->in_queue;
 }
 
 void link_submit(struct link *link, struct link_try *t)
@@ -351,8 +360,7 @@ void link_submit(struct link *link, struct link_try *t)
 	ilist_insert_after(place_for(&link->queue.lanes[t->lane], t), &t->in_queue);
 	link->queue.count++;
 	t->number = link->queue.entered_count++;
-	if (!t->keeps_place)
-		note_timeout(&link->queue, t);
+	note_timeout(&link->queue, t);
 	link_mark_dirty(link);
 }
 

@@ -45,10 +45,7 @@ struct send_queue {
 	size_t usual_size; /* a moving average, of a request with its response */
 	bool takes_turns;  /* it has a backlog, and nothing to pay back */
 	bool pays_back;
-	struct send_tightest {
-		uint32_t timeout_ms;
-		uint64_t number;
-	} tightest[SEND_LANES]; /* the last request with the shortest timeout, unless it has left */
+	struct ilink *tightest[SEND_LANES]; /* the last entry with the shortest timeout; NULL: unknown */
 	enum send_lane turn;
 };
 
@@ -64,6 +61,11 @@ static inline void send_queue_remove(struct send_queue *q, struct ilink *entry)
 	KV_ASSERT(q->count > 0);
 	ilist_remove(entry);
 	q->count--;
+
+	for (enum send_lane lane = 0; lane < SEND_LANES; lane++) {
+		if (q->tightest[lane] == entry)
+			q->tightest[lane] = NULL;
+	}
 }
 
 /** The oldest entry of the first lane that has one; NULL if none has. */
