@@ -108,8 +108,10 @@ bool conn_memory_allows_reading(struct conn *c, bool wants)
 	if (workspace_resize(&c->space, size_wanted(c)))
 		return true;
 
+	usec_t now_us = clock_mono_us();
+	c->space.gives_up_us = c->stream ? 0 : now_us + CONN_WAIT_US;
 	workspace_wait(&c->space, MAX(size_wanted(c), workspace_plenty(size_held(c))));
-	restart_time(c, clock_mono_us());
+	restart_time(c, now_us);
 	return false;
 }
 

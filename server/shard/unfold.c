@@ -214,8 +214,15 @@ static void fetch(struct unfold_job *j)
 static bool charge(struct unfold_job *j)
 {
 	size_t size = j->packed_reply.frame.size + unfold_work_memory(&j->work);
-	if (workspace_resize(&j->workspace, size - MIN(size, (size_t)j->origin.room)))
+	size_t own_size = size - MIN(size, (size_t)j->origin.room);
+	if (workspace_resize(&j->workspace, own_size))
 		return true;
+
+	/* A poll never joins the queue, so its turn would not come while others wait. */
+	if (opcode_has(j->origin.opcode, IS_POLL) && budget_allows(j->shard->desk.budget, BUDGET_REPLIES)) {
+		workspace_hold(&j->workspace, own_size);
+		return true;
+	}
 
 	const struct msg reply = shard_lack_reply(&j->origin, size);
 	finish(j->shard, &j->origin, &reply);
