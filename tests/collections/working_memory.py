@@ -4,19 +4,23 @@
 usage: working_memory.py KVCTL KVD      (TAP on stdout)
 """
 
+import contextlib
 import os
 import sys
 import threading
 
 from helpers.claims import claim
-from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests
-from helpers.resp import connect, together
+from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
+from helpers.metrics import metric
+from helpers.resp import PATIENCE, connect, together
 
 ITEMS = int(os.environ.get('ITEMS', 750))
 CLIENTS = int(os.environ.get('CLIENTS', 32))
 ITEM_SIZE = 8000
 SIZE = ITEMS * ITEM_SIZE
 LIMIT = max(64 << 20, SIZE * 3 // 2)
+FLOODING_CLIENTS = 150
+LARGE_VALUE = b'v' * 4_000_000
 PATIENT = '--bucket', 'redis', '--timeout', '60s'
 
 
@@ -114,8 +118,47 @@ def a_native_search_ends_while_its_list_changes(c):
         claim(r('LRANGE', 'list', 0, -1), '==', list(map(member, range(ITEMS))))
 
 
+@contextlib.contextmanager
+def flood(c, *words):
+    """Redis clients, which wait for memory as long as it takes, repeat a command."""
+    ended = threading.Event()
+
+    def repeat():
+        with connect(c) as r:
+            while not ended.is_set():
+                r(*words)
+
+    threads = [threading.Thread(target=repeat) for _ in range(FLOODING_CLIENTS)]
+    for thread in threads:
+        thread.start()
+    try:
+        wait_for('a queue', lambda: metric(c, b'kvd_memory_waiting_requests ') > 0, PATIENCE)
+        yield
+    finally:
+        ended.set()
+        for thread in threads:
+            thread.join()
+
+
+def gets_through(c, *words, stdin=b''):
+    """A slow machine may miss a timeout, so that is tried again."""
+    wait_for(f'a turn for {words[0]}', lambda: c.must(*words, '--bucket', 'redis', stdin=stdin), PATIENCE)
+
+
+def a_native_put_passes_a_flood_of_writes(c):
+    with flood(c, 'SET', 'flooded', LARGE_VALUE):
+        gets_through(c, 'put', 'native', '-', stdin=LARGE_VALUE)
+
+
+def native_updates_and_watches_pass_a_flood_of_reads(c):
+    with flood(c, 'GET', 'flooded'):
+        gets_through(c, 'append', 'native', 'v')
+        gets_through(c, 'watch', 'set', '--key', '--initial', '--limit', '1', '--within', '15s', '-o', 'jsonl')
+
+
 TESTS = [unions_take_turns, so_do_reads_of_one_key, so_do_scripts_and_each_writes_once, so_do_native_reads,
-         so_do_native_writes, a_native_search_ends_while_its_list_changes]
+         so_do_native_writes, a_native_search_ends_while_its_list_changes, a_native_put_passes_a_flood_of_writes,
+         native_updates_and_watches_pass_a_flood_of_reads]
 
 
 def main(kvctl, kvd):
