@@ -180,6 +180,19 @@ struct buf *conn_output_open(struct conn *c)
 
 void conn_output_close(struct conn *c) { output_added(c, outq_close(&c->out)); }
 
+struct msg conn_error(uint16_t opcode, uint64_t request_id, enum kv_status status, struct slice text)
+{
+	uint32_t pause_ms = status == KV_NOT_READY ? RETRY_UNREADY_MS : 1000;
+	return (struct msg){
+		.opcode = opcode_body(opcode, /* reply: */ true) == BODY_RESULT ? opcode : OP_ERROR,
+		.reply = request_id != 0,
+		.id = request_id,
+		.result = {.status = status,
+			   .message = text,
+			   .retry_after_ms = status_class(status) == STATUS_RETRY ? pause_ms : 0},
+	};
+}
+
 void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum kv_status status,
 		     const char *format, ...)
 {
@@ -193,15 +206,7 @@ void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum 
 		return;
 	}
 
-	uint32_t pause_ms = status == KV_NOT_READY ? RETRY_UNREADY_MS : 1000;
-	const struct msg msg = {
-		.opcode = opcode_body(opcode, /* reply: */ true) == BODY_RESULT ? opcode : OP_ERROR,
-		.reply = request_id != 0,
-		.id = request_id,
-		.result = {.status = status,
-			   .message = slice_str(text),
-			   .retry_after_ms = status_class(status) == STATUS_RETRY ? pause_ms : 0},
-	};
+	const struct msg msg = conn_error(opcode, request_id, status, slice_str(text));
 	conn_send(c, &msg);
 }
 

@@ -158,9 +158,16 @@ void conn_refuse_frame(struct conn *c)
 	c->skip = frame_size(&header) - c->in.size;
 	buf_release(&c->in);
 	conn_memory_release(c);
-	conn_send_error(c, header.opcode, header.request_id, KV_OVERLOADED,
-			"out of buffer memory for a request of %zu bytes; retry later, or raise limits.memory",
-			frame_size(&header));
+
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_printf(&text, "out of buffer memory for a request of %zu bytes; retry later, or raise limits.memory",
+		   frame_size(&header));
+	struct msg refusal = conn_error(header.opcode, header.request_id, KV_OVERLOADED, buf_slice(&text));
+
+	/* It has waited behind others, so its client need neither pause for long nor count this try. */
+	refusal.result.busy = true;
+	refusal.result.retry_after_ms = CONN_RETRY_MS;
+	conn_send(c, &refusal);
 }
 
 /** Keeps the bytes for later. If the whole request fits, its rest is read into its place. */

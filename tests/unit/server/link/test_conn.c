@@ -499,6 +499,7 @@ static void a_request_that_waits_too_long_for_memory_is_refused_and_skipped(void
 	assert_true(wire_receive(&client, &reply));
 	assert_true(is_error(&reply, OP_PUT, id, KV_OVERLOADED));
 	assert_true(reply.result.retry_after_ms > 0);
+	assert_true(reply.result.busy);
 	assert_alive();
 	on_host(give_up_the_lead);
 }
