@@ -164,7 +164,7 @@ void conn_refuse_frame(struct conn *c)
 		   frame_size(&header));
 	struct msg refusal = conn_error(header.opcode, header.request_id, KV_OVERLOADED, buf_slice(&text));
 
-	/* It has waited behind others, so its client need neither pause for long nor count this try. */
+	/* Other requests are using the memory, so its client need neither pause long nor count this try. */
 	refusal.result.busy = true;
 	refusal.result.retry_after_ms = CONN_RETRY_MS;
 	conn_send(c, &refusal);
