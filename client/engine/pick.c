@@ -127,15 +127,6 @@ static bool is_within(const struct link *link, usec_t radius_us)
 	return radius_us == DISTANCE_UNKNOWN || distance_us(link) <= radius_us;
 }
 
-/** True if no node passes R on to a near region (op_delegate.h, txn/delegate.h), so rivals meet only if their clients agree. */
-static bool needs_common_coordinator(const struct request *r)
-{
-	if (!wants_coordinator(r))
-		return false;
-
-	return r->msg.opcode == OP_TXN || (r->msg.opcode == OP_UPDATE && !request_is_recoverable(r));
-}
-
 /** Puts replicas of other regions last until they are connected, and connects to the near ones meanwhile. */
 static void prefer_reached(struct engine *e, node_id *row, uint32_t count, usec_t now_us)
 {
@@ -164,7 +155,7 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 
 	/* A firewall may hide other regions, however near, so no request waits for a connection to one. */
 	uint32_t region = r->engine->locality.region;
-	if (region != 0 && needs_common_coordinator(r))
+	if (region != 0 && wants_coordinator(r))
 		prefer_reached(r->engine, row, count, now_us);
 	else if (region != 0)
 		route_prefer_region(route->map, region, row, count);

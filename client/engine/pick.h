@@ -3,9 +3,9 @@
  * Which link a request goes to next: one that it has not tried in this round, and a replica of its key before others (by
  * configuration, one of the endpoints before those). Slow nodes (snitch.h) come later, and links that pause after failures last.
  *
- * Among replicas the nearest region comes first; differences below FAR_US do not count. Then comes the client's region, then its zone
- * unless the request is a strong write that rivals may meet, and then the order of the row. A write that nodes do not pass on takes a
- * connected replica of another region as one of its own. Among any nodes: a near one, of the client's region, that is connected.
+ * Among replicas the nearest region comes first; differences below FAR_US do not count. Then come the client's region and zone, and
+ * then the order of the row. A strong write that rivals may meet follows the row, but passes by other regions until it is connected
+ * to them. Among any nodes: a near one, of the client's region, that is connected.
  * A local request stays in its region however far that is (locality.h). I/O thread.
  */
 #ifndef KV_CLIENT_PICK_H

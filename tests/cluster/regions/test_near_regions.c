@@ -44,20 +44,20 @@ static bool swaps_meet(void *arg)
 	return __builtin_popcount(coordinators_of(&swap)) == 1;
 }
 
-static bool increments_stay(void *arg)
+static bool increments_meet(void *arg)
 {
 	struct kv_update increment = KV_UPDATE_INIT(KV_UPDATE_ADD);
 	increment.delta = 1;
-	return __builtin_popcount(coordinators_of(&increment)) == NODES;
+	return __builtin_popcount(coordinators_of(&increment)) == 1;
 }
 
-static void only_writes_that_nodes_do_not_pass_on_go_to_another_region(void **state)
+static void rivals_of_near_regions_meet_at_one_node(void **state)
 {
 	for (unsigned i = 0; i < NODES; i++)
 		clients[i] = cluster_open_client(cluster->nodes[i].client, harness_call_ms(5000));
 
 	harness_await(swaps_meet, NULL, WAIT_MS, "all swaps to go to one node");
-	harness_await(increments_stay, NULL, WAIT_MS, "each increment to go to its client's region");
+	harness_await(increments_meet, NULL, WAIT_MS, "all increments to go to one node");
 
 	for (unsigned i = 0; i < NODES; i++)
 		kv_close(clients[i], 0);
@@ -66,7 +66,7 @@ static void only_writes_that_nodes_do_not_pass_on_go_to_another_region(void **st
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(only_writes_that_nodes_do_not_pass_on_go_to_another_region),
+		cmocka_unit_test(rivals_of_near_regions_meet_at_one_node),
 	};
 	return harness_run_shared(argc, argv, "cluster_near_regions", tests, setup);
 }
