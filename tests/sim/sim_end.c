@@ -14,7 +14,7 @@
 #include "verify/verify.h"
 
 #define SETTLE_MAX_US (10 * USEC_PER_SEC)
-#define CLEAN_MAX_US  (60 * USEC_PER_SEC)
+#define CLEAN_MAX_US  (120 * USEC_PER_SEC) /* a handoff can hold up the purges of each replica in turn (gc.c) */
 #define READ_ROUNDS   3u
 
 /* Of the trace of a small failure. */
