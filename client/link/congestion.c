@@ -34,6 +34,11 @@ void congestion_warn(struct congestion *c, usec_t sent_us, usec_t now_us)
 	c->warned_us = now_us;
 	if (sent_us <= c->shrunk_us)
 		return; /* it was sent under the window before */
+
+	/* The reply to a request that was given up has found the link idle, so there is no load to measure or to stop. */
+	if (c->used == 0)
+		return;
+
 	c->shrunk_us = now_us;
 	/* A window that was not used up did not cause the backlog, so the decrease starts from what was in flight. */
 	uint32_t in_use = MIN(eighths_of(c), 8 * c->used);

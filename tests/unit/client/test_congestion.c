@@ -60,10 +60,18 @@ static void after_a_warning_it_grows_slowly_for_a_while(void **state)
 	assert_int_equal(round_trip(&c, 100, false), 30);
 }
 
+static void late_warnings_leave_the_window_of_an_idle_link_alone(void **state)
+{
+	struct congestion c = {0};
+	congestion_warn(&c, USEC_NEVER, ++now_us);
+	assert_int_equal(round_trip(&c, 0, false), CONGESTION_WINDOW_FIRST);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_window_doubles_each_round_trip),
+		cmocka_unit_test(late_warnings_leave_the_window_of_an_idle_link_alone),
 		cmocka_unit_test(warnings_shrink_it_once_a_round_trip_down_to_one_request),
 		cmocka_unit_test(after_a_warning_it_grows_slowly_for_a_while),
 	};
