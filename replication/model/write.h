@@ -40,13 +40,13 @@ struct write {
 
 struct write_effect {
 	enum kv_status status; /* KV_OK if the key changes; otherwise why it does not */
+	uint32_t lacked_size;  /* turned away because a new value of this size found no memory */
 	const char *text;      /* explains a refusal, in static storage; NULL with KV_OK */
 	bool lacks_pages;      /* no verdict yet: load the collection's missing pages, and evaluate again */
 	bool is_full;          /* refused because the collection's value or root is too large; a flush may help */
 	bool tombstone;
 	uint8_t found;        /* enum life_found */
 	uint8_t manner;       /* enum write_manner */
-	uint32_t lacked_size; /* turned away because a new value of this size found no memory */
 	struct blob *value;   /* the new value, even if it has already expired; the caller owns the reference */
 	uint64_t result;      /* for record.result, from which a retry gets its response */
 	enum value_type type; /* the new value's type */

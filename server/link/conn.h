@@ -96,12 +96,13 @@ struct conn {
 	bool held;                        /* by conn_hold */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
-	bool arrived;                    /* among the arrivals */
-	bool plain;                      /* said HELLO without encryption, and is counted for it */
-	struct buf in;                   /* the beginning of a frame; while reading is paused, whole frames too */
-	size_t need;                     /* bytes until `in` can be looked at again */
-	uint64_t skip;                   /* bytes of a refused body still to come */
-	struct workspace space;          /* of a client's input */
+	bool arrived;           /* among the arrivals */
+	bool plain;             /* said HELLO without encryption, and is counted for it */
+	struct buf in;          /* the beginning of a frame; while reading is paused, whole frames too */
+	size_t need;            /* bytes until `in` can be looked at again */
+	uint64_t skip;          /* bytes of a refused body still to come */
+	struct workspace space; /* of a client's input */
+	struct workspace_deadline space_deadline;
 	size_t expected_size, held_size; /* by conn_expect */
 	bool has_consumed;               /* a request has left `in` since `space` was released */
 	size_t in_taken, out_taken;      /* charged: of a peer's input; of the output */

@@ -109,7 +109,8 @@ bool conn_memory_allows_reading(struct conn *c, bool wants)
 		return true;
 
 	usec_t now_us = clock_mono_us();
-	c->space.gives_up_us = c->stream ? 0 : now_us + CONN_WAIT_US;
+	c->space_deadline.at_us = now_us + CONN_WAIT_US;
+	c->space.deadline = c->stream ? NULL : &c->space_deadline;
 	workspace_wait(&c->space, MAX(size_wanted(c), workspace_plenty(size_held(c))));
 	restart_time(c, now_us);
 	return false;

@@ -18,6 +18,7 @@ struct intake_kept {
 	struct ilink link;
 	struct admission_ticket ticket;
 	struct workspace space;
+	struct workspace_deadline space_deadline;
 	struct shard *shard;
 	uint64_t conn;
 	enum msg_level level;
@@ -146,7 +147,7 @@ static void expire_after(struct intake_kept *w, usec_t patience_us)
 static void wait_for_memory(struct intake_kept *w, size_t size)
 {
 	usec_t patience_us = w->writes ? w->time_us / 3 : w->time_us / 4 * 3;
-	w->space.gives_up_us = w->ticket.arrived_us + patience_us;
+	w->space_deadline.at_us = w->ticket.arrived_us + patience_us;
 	workspace_wait(&w->space, workspace_plenty(size));
 	expire_after(w, patience_us);
 }
@@ -219,7 +220,7 @@ static struct intake_kept *keep(struct shard *s, const struct conn *c, const str
 					     .size = (uint32_t)size,
 					     .arrived_us = now_us,
 					     .call = on_called},
-				  .space = {.desk = &s->desk, .resume = on_memory},
+				  .space = {.desk = &s->desk, .resume = on_memory, .deadline = &w->space_deadline},
 				  .shard = s,
 				  .conn = c->handle,
 				  .level = request_level(msg),

@@ -17,9 +17,9 @@ static struct workspace *workspace_at(struct ilink *link)
 	return link ? container_of(link, struct workspace, link) : NULL;
 }
 
-static struct workspace *urgent_at(struct ilink *link)
+static struct workspace_deadline *deadline_at(struct ilink *link)
 {
-	return link ? container_of(link, struct workspace, urgent_link) : NULL;
+	return link ? container_of(link, struct workspace_deadline, link) : NULL;
 }
 
 static enum budget_use use_of(enum workspace_stage stage)
@@ -85,8 +85,9 @@ static bool take_lead(struct budget *budget, enum workspace_stage stage)
 /** With the mutex held. NULL if nobody waits. */
 static struct workspace *next_in(const struct budget_queue *queue)
 {
-	struct workspace *most_urgent = urgent_at(ilist_first(&queue->urgent));
-	return most_urgent && queue->has_served_oldest ? most_urgent : workspace_at(ilist_first(&queue->waiting));
+	const struct workspace_deadline *soonest = deadline_at(ilist_first(&queue->urgent));
+	return soonest && queue->has_served_oldest ? soonest->workspace
+						   : workspace_at(ilist_first(&queue->waiting));
 }
 
 /** With the mutex held. */
@@ -101,21 +102,22 @@ static void enter_queue(struct budget *budget, struct workspace *w)
 	ilist_insert_after(younger ? younger->prev : queue->waiting.head.prev, &w->link);
 	queue->count++;
 
-	if (w->gives_up_us == 0)
+	if (!w->deadline)
 		return;
 
 	struct ilink *sooner = ilist_last(&queue->urgent);
-	while (sooner && urgent_at(sooner)->gives_up_us > w->gives_up_us)
+	while (sooner && deadline_at(sooner)->at_us > w->deadline->at_us)
 		sooner = ilist_prev(&queue->urgent, sooner);
-	ilist_insert_after(sooner ? sooner : &queue->urgent.head, &w->urgent_link);
+	w->deadline->workspace = w;
+	ilist_insert_after(sooner ? sooner : &queue->urgent.head, &w->deadline->link);
 }
 
 /** With the mutex held. */
 static void leave_queue(struct budget_queue *queue, struct workspace *w)
 {
 	ilist_remove(&w->link);
-	if (ilink_is_linked(&w->urgent_link))
-		ilist_remove(&w->urgent_link);
+	if (w->deadline)
+		ilist_remove(&w->deadline->link);
 	queue->count--;
 }
 

@@ -36,19 +36,26 @@ struct workspace_desk {
 	_Atomic bool has_served;
 };
 
-/** The owner sets the first three, may set the fourth before a wait, and zeroes the rest. */
+/** For a request that will stop waiting. The owner sets the time before each wait. */
+struct workspace_deadline {
+	usec_t at_us;
+	struct workspace *workspace; /* private, and below */
+	struct ilink link;
+};
+
+/** The owner sets the first four, and zeroes the rest. */
 struct workspace {
 	struct workspace_desk *desk;
-	enum workspace_stage stage;
 	void (*resume)(struct workspace *w);
-	usec_t gives_up_us; /* when the owner will release it if it still waits; 0: never */
-	bool waits, leads;  /* read-only, and the next */
-	size_t reserved;    /* what it has waited for; it stays charged until the release */
-	size_t charged;     /* private, and below */
+	struct workspace_deadline *deadline; /* NULL: it waits as long as it takes */
+	enum workspace_stage stage;
+	bool waits, leads; /* read-only, and the next */
+	size_t reserved;   /* what it has waited for; it stays charged until the release */
+	size_t charged;    /* private, and below */
 	uint64_t age;
 	size_t wanted;
 	enum { TURN_QUEUED, TURN_FITS, TURN_LEADS } turn;
-	struct ilink link, urgent_link;
+	struct ilink link;
 };
 
 void workspace_desk_init(struct workspace_desk *desk, struct budget *budget,

@@ -51,8 +51,11 @@ static int64_t update_growth(const struct op *op, const struct record *m, bool v
 /** True if C has made a value that is larger than M and the operand together, as a write at a far offset does. */
 static bool is_padded(const struct op *op, const struct record *m, const struct write_effect *c)
 {
+	if (c->status != KV_OK)
+		return false;
+
 	size_t given_size = m->value.size + blob_slice(op->write.value).size;
-	return c->status == KV_OK && blob_slice(c->value).size > given_size + MEMORY_TRIFLE_SIZE;
+	return blob_slice(c->value).size > given_size + MEMORY_TRIFLE_SIZE;
 }
 
 bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,

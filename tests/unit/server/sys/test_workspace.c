@@ -86,8 +86,9 @@ static void a_request_that_needs_more_keeps_its_age(void **state)
 
 static void the_oldest_and_the_most_urgent_take_turns(void **state)
 {
-	spaces[2].gives_up_us = 2 * USEC_PER_SEC;
-	spaces[3].gives_up_us = USEC_PER_SEC;
+	static struct workspace_deadline later = {.at_us = 2 * USEC_PER_SEC}, sooner = {.at_us = USEC_PER_SEC};
+	spaces[2].deadline = &later;
+	spaces[3].deadline = &sooner;
 	for (int i = 0; i < SPACES; i++)
 		workspace_wait(&spaces[i], MIB);
 	assert_served("0 3 1 2 ");
