@@ -250,7 +250,7 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 	}
 	if (BUGGIFY(core, overloaded) || core->op_count >= core->config.ops_max ||
 	    (m->request.forwarded &&
-	     !request_has_room(core, /* room= */ 0, /* has_reserve= */ true, m->request.value.size))) {
+	     !request_has_room(core, /* room= */ 0, USE_OPERATION, m->request.value.size))) {
 		*ret_text = "too many requests in flight on this node; slow down or use another node";
 		return KV_OVERLOADED;
 	}

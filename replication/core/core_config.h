@@ -25,7 +25,8 @@ struct initial_cluster {
 /** What a core wants memory for (room.h). */
 enum core_use {
 	USE_CLIENT,    /* the values of a client's request */
-	USE_OPERATION, /* of one that a node has sent, for its client or its transaction */
+	USE_UPDATE,    /* the stored value that one of them changes and does not return */
+	USE_OPERATION, /* the values of a request that a node has sent, for its client or its transaction */
 	USE_LOCK_WAIT, /* a write's value, while it waits for a lock whose holder may need USE_OPERATION */
 	USE_PAGES,     /* all that one command holds of collections */
 	USE_STORE,     /* a value for the disk */

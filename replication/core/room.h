@@ -20,8 +20,8 @@ static inline bool core_has_room(const struct node_core *core, enum core_use use
 	return !core->config.has_room || core->config.has_room(core->config.host, use, size);
 }
 
-/** True if a request that came with ROOM may hold values of SIZE bytes. HAS_RESERVE: it goes before clients' new requests, as one from a node does. */
-static inline bool request_has_room(struct node_core *core, uint32_t room, bool has_reserve, size_t size)
+/** True if a request that came with ROOM may hold values of SIZE bytes for USE. */
+static inline bool request_has_room(struct node_core *core, uint32_t room, enum core_use use, size_t size)
 {
 	if (size <= room)
 		return true;
@@ -29,7 +29,7 @@ static inline bool request_has_room(struct node_core *core, uint32_t room, bool 
 	if (BUGGIFY(core, memory_is_full))
 		return false;
 
-	return size <= MEMORY_TRIFLE_SIZE || core_has_room(core, has_reserve ? USE_OPERATION : USE_CLIENT, size);
+	return size <= MEMORY_TRIFLE_SIZE || core_has_room(core, use, size);
 }
 
 #endif

@@ -566,7 +566,7 @@ void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool 
 	op_answer(core, op, m);
 }
 
-bool op_lacks_memory(struct node_core *core, const struct op *op, size_t size)
+bool op_lacks_memory(struct node_core *core, const struct op *op, enum core_use use, size_t size)
 {
 	if (size <= op->best.rec.value.size || op->answered)
 		return false;
@@ -589,7 +589,7 @@ bool op_lacks_memory(struct node_core *core, const struct op *op, size_t size)
 
 	/* Replicas remember an earlier try only for seconds, so its retry does not queue behind new requests. */
 	bool ends_doubt = op->retry && op->opcode != OP_GET;
-	return !request_has_room(core, op->room, /* has_reserve= */ op->remote || ends_doubt, size);
+	return !request_has_room(core, op->room, op->remote || ends_doubt ? USE_OPERATION : use, size);
 }
 
 void op_end_for_memory(struct node_core *core, struct op *op, size_t size)
@@ -599,9 +599,19 @@ void op_end_for_memory(struct node_core *core, struct op *op, size_t size)
 	op_free(core, op);
 }
 
+static enum core_use use_of_stored(const struct op *op, size_t size)
+{
+	/* A trifle needs no reserve, which spares parsing the command. */
+	if (size <= MEMORY_TRIFLE_SIZE || !opcode_has(op->opcode, IS_WRITE))
+		return USE_CLIENT;
+
+	bool returns_data = !write_is_recoverable(&op->write);
+	return returns_data ? USE_CLIENT : USE_UPDATE;
+}
+
 bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
 {
-	if (!op_lacks_memory(core, op, size))
+	if (!op_lacks_memory(core, op, use_of_stored(op, size), size))
 		return false;
 
 	op_end_for_memory(core, op, size);

@@ -417,13 +417,13 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m);
 /** Answers an error with a text. */
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text);
 
-/** True if OP may not hold values of SIZE bytes now, and can end without an effect (core/room.h). */
-bool op_lacks_memory(struct node_core *core, const struct op *op, size_t size);
+/** True if OP may not hold values of SIZE bytes now, and can end without an effect (core/room.h). USE holds for a client's first try. */
+bool op_lacks_memory(struct node_core *core, const struct op *op, enum core_use use, size_t size);
 
 /** Answers that OP lacks SIZE bytes, and frees it. */
 void op_end_for_memory(struct node_core *core, struct op *op, size_t size);
 
-/** OP is about to hold values of SIZE bytes. True if it lacks them, and has been answered and freed. */
+/** OP is about to hold stored values of SIZE bytes. True if it lacks them, and has been answered and freed. */
 MUST_USE bool op_ends_without_room(struct node_core *core, struct op *op, size_t size);
 
 /** Leaves hints for every replica that is not known to have the value, then frees. */

@@ -99,7 +99,10 @@ bool txn_has_room(struct node_core *core, struct txn *txn, size_t size)
 		return true;
 
 	/* A write that may have been applied has to find out. */
-	if ((txn->writes && txn->retry) || request_has_room(core, txn->room, txn->from != NODE_NONE, size))
+	if (txn->writes && txn->retry)
+		return true;
+
+	if (request_has_room(core, txn->room, txn->from != NODE_NONE ? USE_OPERATION : USE_CLIENT, size))
 		return true;
 
 	txn->lacked_size = (uint32_t)size;

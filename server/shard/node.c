@@ -261,6 +261,8 @@ static bool has_room(void *node, enum core_use use, size_t size)
 	switch (use) {
 	case USE_CLIENT:
 		return workspace_fits(budget, WORKSPACE_WORK, size);
+	case USE_UPDATE:
+		return workspace_fits_update(budget, size);
 	case USE_OPERATION:
 		return budget_allows(budget, BUDGET_OPERATIONS);
 	case USE_LOCK_WAIT:

@@ -8,6 +8,7 @@ enum {
 	INPUT_SHARE = 4, /* with more, the requests that have been received would find no memory to run */
 	SMALL_SHARE = 7, /* with more, small replies that lie unread would stop the leader */
 	SMALL_RESERVE = 1,
+	UPDATE_RESERVE = 2, /* half of the reserve of operations, since each adds its new value later */
 	WORK_RESERVE =
 		2, /* for those who have waited, so that a slow link or disk does not leave them to the leader alone */
 };
@@ -69,6 +70,18 @@ bool workspace_awaits_readers(const struct budget *budget)
 {
 	return !budget_allows(budget, BUDGET_REPLIES) &&
 	       budget_used(budget) > budget_limit(budget) + WORKSPACE_UNREAD_SIZE;
+}
+
+bool workspace_fits_update(const struct budget *budget, size_t size)
+{
+	if (workspace_fits(budget, WORKSPACE_WORK, size))
+		return true;
+
+	/* An update that fails responds with the value. */
+	if (workspace_awaits_readers(budget))
+		return false;
+
+	return budget_use_is_within(budget, BUDGET_OPERATIONS, size, UPDATE_RESERVE);
 }
 
 /** With the mutex held. */

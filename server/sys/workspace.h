@@ -64,6 +64,9 @@ void workspace_desk_init(struct workspace_desk *desk, struct budget *budget,
 /** True if a request that has not waited may take SIZE bytes now. */
 bool workspace_fits(const struct budget *budget, enum workspace_stage stage, size_t size);
 
+/** The same for an update, which has a reserve: those of a key run one after the other, so each would wait for a turn of its own. */
+bool workspace_fits_update(const struct budget *budget, size_t size);
+
 /** True if no request can lead until clients have read their replies. */
 bool workspace_awaits_readers(const struct budget *budget);
 

@@ -77,7 +77,8 @@ bool update_change(struct node_core *core, struct op *op, const struct record *m
 	op->paxos.made = ret->value;
 	op->paxos.reply = ret->reply;
 
-	if (is_padded(op, m, ret) && op_lacks_memory(core, op, ret->value->size)) {
+	/* The reserve of updates would not bound this value, since it is charged to the replica. */
+	if (is_padded(op, m, ret) && op_lacks_memory(core, op, USE_CLIENT, ret->value->size)) {
 		*ret = (struct write_effect){.status = KV_OVERLOADED,
 					     .text = ROOM_LACKING_TEXT,
 					     .lacked_size = (uint32_t)ret->value->size};

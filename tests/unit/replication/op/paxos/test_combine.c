@@ -334,6 +334,26 @@ static void a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write(vo
 
 static bool has_no_room(void *host, enum core_use use, size_t size) { return use == USE_STORE; }
 
+static bool has_only_reserves(void *host, enum core_use use, size_t size) { return use != USE_CLIENT; }
+
+static void an_update_passes_the_queue_for_memory_unless_it_returns_the_value(void **state)
+{
+	static char large[4 * MEMORY_TRIFLE_SIZE];
+	const struct msg_request swap = {.level = LEVEL_STRONG, .update = {.action = UPDATE_SET, .want_old = true}};
+	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	memset(large, 'v', sizeof large - 2);
+	assert_int_equal(call(c, 0, OP_PUT, "k", large, strong), KV_OK);
+
+	c->nodes[1].core->config.has_room = has_only_reserves;
+	assert_int_equal(call(c, 1, OP_GET, "k", NULL, strong), KV_OVERLOADED);
+	assert_int_equal(call(c, 1, OP_UPDATE, "k", "w", swap), KV_OVERLOADED);
+	assert_int_equal(call(c, 1, OP_APPEND, "k", "v", strong), KV_OK);
+
+	large[sizeof large - 2] = 'v';
+	assert_reads(c, 0, "k", large);
+	cluster_free(c);
+}
+
 static void a_retry_waits_for_memory_and_then_finds_its_first_try(void **state)
 {
 	static char large[4 * MEMORY_TRIFLE_SIZE];
@@ -364,7 +384,7 @@ static void a_write_at_a_far_offset_asks_for_the_memory_of_its_result(void **sta
 	struct msg_request splice = {.level = LEVEL_STRONG,
 				     .update = {.action = UPDATE_SPLICE, .offset = 4 * MEMORY_TRIFLE_SIZE}};
 
-	c->nodes[0].core->config.has_room = has_no_room;
+	c->nodes[0].core->config.has_room = has_only_reserves;
 	assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", splice), KV_OVERLOADED);
 	assert_int_equal(result_lacked_size(&c->result), splice.update.offset + 1);
 	assert_int_equal(call(c, 1, OP_GET, "k", NULL, (struct msg_request){.level = LEVEL_STRONG}), KV_NOT_FOUND);
@@ -613,6 +633,7 @@ int main(void)
 		cmocka_unit_test(refused_ancestors_close_a_gap_unless_one_is_sought),
 		cmocka_unit_test(a_search_follows_refused_ancestors_and_no_other_records),
 		cmocka_unit_test(a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write),
+		cmocka_unit_test(an_update_passes_the_queue_for_memory_unless_it_returns_the_value),
 		cmocka_unit_test(a_retry_waits_for_memory_and_then_finds_its_first_try),
 		cmocka_unit_test(a_write_that_was_taken_back_is_not_refused_for_memory),
 		cmocka_unit_test(a_write_at_a_far_offset_asks_for_the_memory_of_its_result),
