@@ -159,6 +159,7 @@ struct mending {
 	struct cluster *cluster;
 	const struct fill *keys;
 	uint64_t repaired; /* by the other nodes, before */
+	uint64_t leaves;   /* that the scrub of node 1 has corrected */
 	uint64_t first;    /* comparisons before the differences could be found */
 	uint64_t outlived; /* later ones, which had ended when a difference was still there */
 };
@@ -168,6 +169,14 @@ static bool is_mended(void *arg)
 {
 	struct mending *m = arg;
 	uint64_t compared = comparisons(m->cluster);
+
+	/* A saved tree hides a difference until the scrub corrects it. On a slow machine, a busy node has saved some too. */
+	uint64_t leaves = cluster_counter_of(m->cluster, 1, "tree_leaves_mended");
+	if (leaves > m->leaves) {
+		m->leaves = leaves;
+		m->first = compared;
+	}
+
 	unsigned differences = fill_differences(m->cluster, m->keys, 3);
 	if (differences != 0 && differences != UINT_MAX)
 		m->outlived = compared - m->first;
@@ -221,6 +230,7 @@ static void differences_on_a_busy_disk_are_found_and_repaired_without_being_told
 	struct load *load = load_start(c, &(struct load_options){.prefix = "b", .clocks_are_right = true});
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	plant_and_wait(c, &keys, /* at_rest: */ false);
+	assert_in_range(cluster_counter_of(c, 1, "tree_leaves_mended"), 0, 2 * PLANTED - 1);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	judge(c, load);
 }
