@@ -93,6 +93,13 @@ def lost_time(earlier, later):
     return None
 
 
+def is_never_behind(job, earlier, later):
+    """If one call no longer waits out a burst, the next ones meet it. Yet all results come sooner."""
+    before, after = (sorted(call.start_ms + call.took_ms for call in run.calls if call.job == job)
+                     for run in (earlier, later))
+    return len(after) == len(before) and all(is_ms <= was_ms for was_ms, is_ms in zip(before, after))
+
+
 def has_failures(run, job=None):
     return any(call.status not in TRUE_RESULTS for call in run.calls if job in (None, call.job))
 
@@ -113,8 +120,10 @@ def added_bytes(program, earlier, later):
 def between(program, earlier, later):
     before = earlier.by_kind()
     for (job, operation), calls in sorted(later.by_kind().items()):
-        for figure, judge in ('failures', new_failures), ('time', lost_time):
-            if text := judge(before[job, operation], calls):
-                yield Difference(job, operation, figure, f'{operation}: {text}')
+        if text := new_failures(before[job, operation], calls):
+            yield Difference(job, operation, 'failures', f'{operation}: {text}')
+
+        if (text := lost_time(before[job, operation], calls)) and not is_never_behind(job, earlier, later):
+            yield Difference(job, operation, 'time', f'{operation}: {text}')
 
     yield from added_bytes(program, earlier, later)
