@@ -422,6 +422,7 @@ static void queue_on(struct request *r, struct link *link)
 				       r->timeout_ms,
 				       .parks = r->park_ms > POLL_AT_ONCE_MS,
 				       .writes = request_is_write(r),
+				       .blocks_caller = r->blocks_caller,
 				       .is_retry = r->sent_count > 0,
 				       .lane = lane_of(r),
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};

@@ -71,7 +71,8 @@ struct link_try {
 	uint32_t timeout_ms;
 	bool parks; /* the node may keep it, so its silence means nothing */
 	bool writes;
-	bool keeps_place; /* in the queue of an overloaded node */
+	bool blocks_caller; /* so it has no order with others that do */
+	bool keeps_place;   /* in the queue of an overloaded node */
 	bool is_retry; /* it passes the first tries of its lane: replicas tell the outcome of a write only for seconds */
 	enum send_lane lane;
 	uint64_t number; /* in the order of submission */

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "proto/codec.h"
+#include "proto/request_facts.h"
 
 enum {
 	OUTPUT_HIGH = 1 << 20,  /* unwritten bytes at which requests wait in the queue */
@@ -92,6 +93,28 @@ static bool fits_congestion_window(const struct link *link, const struct link_tr
 	return link->queue.in_flight[t->lane] == 0 && t->timeout_ms >= OVERLOAD_LEFT_MS;
 }
 
+/** A small blocking call whose time other lanes have used up, if FIRST, the oldest blocking call, is large. Otherwise FIRST. */
+static struct link_try *most_pressed(const struct link *link, struct link_try *first, usec_t now_us)
+{
+	const struct send_queue *q = &link->queue;
+	if (first->number >= q->passed_below || request_size(&first->msg->request) < SEND_LARGE_SIZE)
+		return first;
+
+	/* There it would only end in doubt. */
+	if (link_is_overloaded(link, now_us))
+		return first;
+
+	for (struct link_try *t = first; t && t->blocks_caller && t->number < q->passed_below;
+	     t = try_of(ilist_next(&q->lanes[SEND_BLOCKING], &t->in_queue))) {
+		usec_t timeout_us = t->timeout_ms * USEC_PER_MSEC;
+		bool is_pressed = !t->keeps_place && now_us >= t->queued_us + timeout_us / 2;
+		bool would_starve_first = t->queued_us > first->queued_us + timeout_us;
+		if (is_pressed && !would_starve_first && request_size(&t->msg->request) <= SEND_SMALL_SIZE)
+			return t;
+	}
+	return first;
+}
+
 /** The request of LANE that may be sent now. NULL: none. */
 static struct link_try *next_of_lane(struct link *link, const struct ilist *lane, usec_t now_us)
 {
@@ -105,6 +128,8 @@ static struct link_try *next_of_lane(struct link *link, const struct ilist *lane
 		t = next_in_overload(link, lane, now_us);
 		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
 		congestion_prolong(&link->congestion, now_us);
+	} else if (t && t->lane == SEND_BLOCKING) {
+		t = most_pressed(link, t, now_us);
 	}
 	return t && link->verifying && t->writes ? NULL : t;
 }
@@ -146,8 +171,12 @@ static struct link_try *next_in_turn(struct link *link, usec_t now_us)
 			t = next_of_lane(link, &q->lanes[q->turn], now_us);
 	}
 
-	if (t)
-		t->has_passed = oldest_lane(q) != &q->lanes[t->lane];
+	if (!t)
+		return NULL;
+
+	t->has_passed = oldest_lane(q) != &q->lanes[t->lane];
+	if (t->has_passed && t->lane != SEND_BLOCKING)
+		q->passed_below = MAX(q->passed_below, t->number);
 	return t;
 }
 

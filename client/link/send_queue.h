@@ -11,6 +11,9 @@
  * next 0.2 s. Neither side then takes more than about twice as long as if it had been sent first. But nobody
  * waits for that for more than a small part of their timeout.
  *
+ * A blocking call shares its lane with those of other threads, however large. So while other lanes pass it, its wait can double. Once that
+ * has used half of its timeout, a small call passes the large ones. A large call does not, since its bytes would make others late.
+ *
  * Requests of one key share a lane (client/engine/order.h). Nothing is owned, and nothing fails.
  */
 #ifndef KV_CLIENT_LINK_SEND_QUEUE_H
@@ -21,7 +24,9 @@
 
 enum {
 	SEND_HURRIED_MS_MAX = 5000,
-	SEND_BACKLOG_MS = 50, /* for which requests have been left in the queue, until it has a backlog */
+	SEND_BACKLOG_MS = 50,       /* for which requests have been left in the queue, until it has a backlog */
+	SEND_SMALL_SIZE = 2 << 10,  /* a blocking call of at most so many bytes may pass */
+	SEND_LARGE_SIZE = 32 << 10, /* one of at least so many */
 	SEND_PAYING_SHARE =
 		8, /* a request waits for at most this fraction of its timeout while the queue pays back */
 	SEND_BYTE_US_MAX =
@@ -42,8 +47,9 @@ struct send_queue {
 	uint32_t count;
 	uint32_t in_flight[SEND_LANES]; /* of the requests that have left each lane */
 	uint64_t entered_count;
-	size_t usual_size; /* a moving average, of a request with its response */
-	bool takes_turns;  /* it has a backlog, and nothing to pay back */
+	uint64_t passed_below; /* a request with a lower number has been passed by another lane */
+	size_t usual_size;     /* a moving average, of a request with its response */
+	bool takes_turns;      /* it has a backlog, and nothing to pay back */
 	bool pays_back;
 	struct ilink *tightest[SEND_LANES]; /* the last entry with the shortest timeout; NULL: unknown */
 	enum send_lane turn;
@@ -62,7 +68,8 @@ static inline void send_queue_remove(struct send_queue *q, struct ilink *entry)
 	ilist_remove(entry);
 	q->count--;
 
-	for (enum send_lane lane = 0; lane < SEND_LANES; lane++) {
+	/* Only these limit the paying back. */
+	for (enum send_lane lane = SEND_HURRIED; lane <= SEND_BLOCKING; lane++) {
 		if (q->tightest[lane] == entry)
 			q->tightest[lane] = NULL;
 	}

@@ -33,6 +33,13 @@ STORIES = [
         Job('put,del', threads=6, rounds=40, keys=12, in_order=1, size=58_899, level='strong', timeout_ms=100),
         BURST._replace(width=1061, threads=17, keys=52, in_order=1, size=48, start_ms=0)))),
 
+    ('a_blocking_call_does_not_time_out_behind_large_ones_that_were_passed', 100, Program(
+        nodes=1, shards=(1,), client_mbit=49, jobs=(
+            Job('add', threads=5, rounds=94, start_ms=17, pause_ms=20, keys=8, level='strong', timeout_ms=2520),
+            Job('put', 'async', threads=7, rounds=3, start_ms=23, pause_ms=32, keys=17, in_order=1, size=775_604,
+                level='strong', timeout_ms=2700),
+            Job('put,del', threads=25, rounds=3, start_ms=113, keys=39, size=522_660, level='strong')))),
+
     ('a_blocking_large_put_passes_a_distant_burst', 300, Program(rtt_ms=80, zoned=1, jobs=(
         Job('put', rounds=5, size=1_000_000, level='strong', start_ms=300), BURST._replace(timeout_ms=0)))),
 
