@@ -290,9 +290,8 @@ void intake_request(struct shard *s, struct conn *c, const struct frame_header *
 
 	struct node_origin origin = gate_enter(s, c, msg, msg->opcode, now_us);
 
-	/* A copy would add to a simple request, so none is made until memory has lacked. A put or a delete never comes back for it. */
-	bool may_lack = now_us < s->intake.lacking_until_us && msg->opcode != OP_PUT && msg->opcode != OP_DEL;
-	if (is_operation && (may_lack || msg->opcode == OP_TXN))
+	/* A put or a delete never comes back for memory. */
+	if (is_operation && msg->opcode != OP_PUT && msg->opcode != OP_DEL)
 		origin.kept = keep(s, c, header, meta, value, msg, now_us);
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }

@@ -28,15 +28,12 @@ struct conn;
 struct intake_kept;
 struct shard;
 
-#define INTAKE_LACKING_US USEC_PER_MINUTE /* after a request has lacked memory */
-
 struct intake {
 	struct admission admission;
 	uint64_t refused;        /* read-only: requests so far */
 	struct loop_timer timer; /* private, and below */
 	usec_t traced_us;
-	usec_t lacking_until_us; /* requests are kept, in case they have to wait for memory */
-	struct ilist kept;       /* all requests whose frames it has */
+	struct ilist kept; /* all requests whose frames it has */
 };
 
 /** OPERATIONS_MAX is limits.operations. */

@@ -169,8 +169,6 @@ static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
 			   const struct parcel *parcel, size_t lacked_size)
 {
-	if (lacked_size > 0)
-		s->intake.lacking_until_us = clock_mono_us() + INTAKE_LACKING_US;
 	if (origin->kept && intake_takes_back(origin->kept, lacked_size))
 		return;
 

@@ -9,6 +9,7 @@ import os
 import sys
 import threading
 
+from helpers import wire
 from helpers.claims import claim
 from helpers.cluster import SEVERAL_SHARDS, Cluster, equal, run_tests, wait_for
 from helpers.metrics import metric
@@ -21,6 +22,7 @@ SIZE = ITEMS * ITEM_SIZE
 LIMIT = max(64 << 20, SIZE * 3 // 2)
 FLOODING_CLIENTS = 150
 LARGE_VALUE = b'v' * 4_000_000
+KEY_FIELD, DEADLINE_FIELD = 4, 7
 PATIENT = '--bucket', 'redis', '--timeout', '60s'
 
 
@@ -65,6 +67,18 @@ def natively(c, words, expected):
             return talk
         return out.count(b'\n') if len(out) > ITEM_SIZE else int(out)
     crowd(c, ask, expected)
+
+
+def the_first_burst_waits_too(c):
+    """These clients do not retry, and no request has lacked memory before."""
+    c.must('put', 'large', '-', stdin=LARGE_VALUE)
+    start = threading.Barrier(FLOODING_CLIENTS)
+
+    def ask():
+        with contextlib.closing(wire.Wire(wire.nodes(c)[0])) as link:
+            start.wait(PATIENCE)
+            return link.status(wire.GET, {KEY_FIELD: b'large', DEADLINE_FIELD: 60_000})
+    equal(set(together([ask] * FLOODING_CLIENTS)), {wire.OK})
 
 
 def unions_take_turns(c):
@@ -156,9 +170,9 @@ def native_updates_and_watches_pass_a_flood_of_reads(c):
         gets_through(c, 'watch', 'set', '--key', '--initial', '--limit', '1', '--within', '15s', '-o', 'jsonl')
 
 
-TESTS = [unions_take_turns, so_do_reads_of_one_key, so_do_scripts_and_each_writes_once, so_do_native_reads,
-         so_do_native_writes, a_native_search_ends_while_its_list_changes, a_native_put_passes_a_flood_of_writes,
-         native_updates_and_watches_pass_a_flood_of_reads]
+TESTS = [the_first_burst_waits_too, unions_take_turns, so_do_reads_of_one_key, so_do_scripts_and_each_writes_once,
+         so_do_native_reads, so_do_native_writes, a_native_search_ends_while_its_list_changes,
+         a_native_put_passes_a_flood_of_writes, native_updates_and_watches_pass_a_flood_of_reads]
 
 
 def main(kvctl, kvd):
