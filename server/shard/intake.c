@@ -25,7 +25,9 @@ struct intake_kept {
 	usec_t time_us; /* until its deadline */
 	size_t charged;
 	bool writes;
-	bool glanced; /* its key's memory was asked for */
+	bool glanced;     /* its key's memory was asked for */
+	bool is_borrowed; /* by the step of the core that starts it (replication/core/step.h) */
+	bool is_answered; /* within that step */
 	struct frame_header header;
 	uint8_t body[];
 };
@@ -165,6 +167,8 @@ bool intake_takes_back(struct intake_kept *w, size_t lacked_size)
 	bool waits = lacked_size > workspace_room(&w->space) && !w->shard->draining;
 	if (waits)
 		wait_for_memory(w, lacked_size);
+	else if (w->is_borrowed)
+		w->is_answered = true;
 	else
 		kept_free(w);
 	return waits;
@@ -187,8 +191,13 @@ static void start_kept(struct shard *s, const struct conn *c, struct intake_kept
 
 	struct node_origin origin = gate_enter(s, c, &msg, msg.opcode, clock_mono_us());
 	origin.kept = w;
+	w->is_borrowed = true;
 	shard_route_request(s, &origin, &w->header, meta, value, &msg, w->ticket.arrived_us);
+	w->is_borrowed = false;
+
 	arena_reset(&s->arena);
+	if (w->is_answered)
+		kept_free(w);
 }
 
 static void on_called(struct admission_ticket *ticket, bool admitted)
