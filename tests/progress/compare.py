@@ -73,6 +73,12 @@ def come_back(options, program, found):
 def find_differences(options, drawn):
     """Returns the program with its timeouts, and what the later release does worse."""
     trial = run_on(options, 'earlier', drawn.with_timeouts(itertools.repeat(programs.TIMEOUT_MS_MAX)))
+
+    # Such a job sends nothing on the earlier release. On the later one it would compete with the other jobs.
+    if unsupported := trial.unsupported_jobs():
+        rest = functools.reduce(programs.Program.without_job, unsupported, drawn)
+        return find_differences(options, rest) if any(job.threads for job in rest.jobs) else (rest, [])
+
     program = drawn.with_timeouts(trial.slowest_ms(job) for job in range(len(drawn.jobs)))
 
     version = version_of(options.earlier)
