@@ -3,13 +3,15 @@ project('kvd', 'c',
   version: '0.11.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
   '-Wimplicit-fallthrough', '-Wpointer-arith', '-Wwrite-strings', '-Wno-unused-parameter',
   '-fstack-protector-strong', '-fno-common', '-fvisibility=hidden'), language: 'c')
+# An initializer of one member of a union zeroes the rest, as it did before gcc 15.
+add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=unions'), language: 'c')
 # Calls into libraries without a detour, and structures copied by memcpy, not by `rep movs` (docs/internals/performance.md).
 add_project_arguments(cc.get_supported_arguments('-fno-plt', '-mstringop-strategy=libcall'), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', '-DKVD_VERSION="@0@"'.format(meson.project_version()), language: 'c')

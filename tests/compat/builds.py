@@ -82,10 +82,19 @@ def missing_history(commit):
     sys.exit(f'the git history lacks the released commit {commit}; if it was rewritten, update RELEASES')
 
 
+def compiler():
+    """The releases were built with unions zeroed whole, as this tree is. gcc 15 and later need a flag for that."""
+    command = os.environ.get('CC', 'cc')
+    flagged = f'{command} -fzero-init-padding-bits=unions'
+    probe = subprocess.run([*flagged.split(), '-fsyntax-only', '-xc', os.devnull], capture_output=True)
+    return flagged if probe.returncode == 0 else command
+
+
 def compile_tree(tree, options, targets):
     if not os.path.exists(os.path.join(tree.build, 'build.ninja')):
         shutil.rmtree(tree.build, ignore_errors=True)
-        subprocess.run(['meson', 'setup', tree.build, tree.source, *options], check=True)
+        subprocess.run(['meson', 'setup', tree.build, tree.source, *options], check=True,
+                       env={**os.environ, 'CC': compiler()})
     subprocess.run(['ninja', '-C', tree.build, *targets], check=True)
 
 

@@ -40,8 +40,8 @@ struct catalog_holder {
 };
 
 struct sim_catalog {
-	struct rng rng;
 	bool keeps_spare; /* nodes keep a spare bucket, and some new buckets take its number */
+	struct rng rng;   /* not first, or gcc 16 takes writes to `asks` for an overflow of it */
 	uint32_t ask_count;
 	uint32_t first_try; /* the ask with which sim_catalog_commit began */
 	struct catalog_ask asks[SIM_CATALOG_ASKS_MAX];
