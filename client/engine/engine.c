@@ -602,6 +602,7 @@ static const struct link_events events = {.enter = enter,
 					  .lost = request_lost,
 					  .refused = request_refused,
 					  .returned = request_requeue,
+					  .offered = request_offered,
 					  .lags = request_lags};
 
 /* ---- The map ---- */

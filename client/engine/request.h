@@ -232,6 +232,7 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 void request_refused(struct link_try *t, enum kv_status status, const char *why);
 void request_requeue(struct link_try *t);
 void request_lags(struct link_try *t);
+void request_offered(struct link_try *t, struct link *bypass);
 
 /** For policies: R goes on at RESUME_US. */
 void request_pause_until(struct request *r, usec_t resume_us);

@@ -392,6 +392,29 @@ void request_lags(struct link_try *t)
 	leave_node(r);
 }
 
+void request_offered(struct link_try *t, struct link *bypass)
+{
+	struct request *r = request_of(t);
+
+	/* The writes of a chain share one connection. */
+	if (r->seat.chain || !opcode_has(r->msg.opcode, IS_OPERATION))
+		return;
+
+	if (r->phase == REQUEST_SENT) {
+		if (r->tries_max == 1 || r->detours == DETOURS_MAX || !is_cheap_to_repeat(r))
+			return;
+
+		request_set_error(r, KV_DEADLINE, "a large response from %.80s is in the way", r->at->address);
+		r->maybe_applied |= request_is_write(r);
+		r->detours++;
+	}
+
+	request_follow_link(r, r->at);
+	request_detach(r, /* gave_up= */ false);
+	r->prefer = bypass;
+	request_make_ready(r);
+}
+
 /* ---- The timer ---- */
 
 void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)

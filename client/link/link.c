@@ -40,6 +40,11 @@ struct link *link_to_address(struct link_set *set, const char *address)
 		if (strcmp(set->all[i]->address, address) == 0)
 			return set->all[i];
 	}
+	return link_add(set, address);
+}
+
+struct link *link_add(struct link_set *set, const char *address)
+{
 	if (set->count == LINKS_MAX)
 		return NULL;
 	struct link *link = xmalloc(sizeof *link);

@@ -102,6 +102,8 @@ struct link_events {
 	void (*returned)(struct link_try *t); /* unsent or a read, and nothing has failed */
 	/* Its node lags. T is still on the link, and no other try may be taken off. */
 	void (*lags)(struct link_try *t);
+	/* Likewise, but T would get its response sooner through BYPASS, which leads to the same node. */
+	void (*offered)(struct link_try *t, struct link *bypass);
 };
 
 /** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */
@@ -227,6 +229,9 @@ struct link {
 	size_t input_size;
 	struct reply *incoming; /* frame whose body is being read */
 	size_t incoming_size;
+	usec_t incoming_us;     /* when its first bytes came */
+	struct link *bypass;    /* the second link to the same address (link_bypass.c); NULL: none so far */
+	usec_t bypass_again_us; /* it is not offered again before */
 	usec_t upload_checked_us;
 	bool is_uploading; /* as of then */
 	uint32_t failures;

@@ -7,6 +7,7 @@
  *   link_cluster.c  which cluster the nodes must belong to
  *   link_send.c     the queue, its windows, and writing
  *   link_receive.c  reading, and matching replies to requests
+ *   link_bypass.c   a second connection, beside a slow response
  *   link_health.c   the failure detector
  *   link_lag.c      the comparison of a late node with the others
  *   link_distance.c the round trip to the node
@@ -79,6 +80,9 @@ static inline void link_forget_sent(struct link *link, struct link_try *t)
 
 /* link.c */
 
+/** A new link, which is aside and belongs to SET; NULL if there are LINKS_MAX. */
+struct link *link_add(struct link_set *set, const char *address);
+
 /** Back to IDLE without a word to anyone. */
 void link_close(struct link *link);
 
@@ -140,6 +144,14 @@ void link_pay_back(struct link *link, const struct link_try *t, size_t response_
 
 /** ARG is the link. */
 void link_on_readable(void *arg);
+
+/** The sent request with that ID; NULL if it was given up. */
+struct link_try *link_find_sent(const struct link *link, uint64_t id);
+
+/* link_bypass.c */
+
+/** More of link->incoming has arrived, but not all. Other requests may leave the link. */
+void link_watch_transfer(struct link *link);
 
 /* link_distance.c */
 

@@ -38,6 +38,10 @@ static usec_t others_allow_us(const struct link *link)
 		    other->distance.ponged_us < link->compared_us)
 			continue;
 
+		/* That is the same node. */
+		if (other == link->bypass)
+			continue;
+
 		/* Its PING has waited in a queue, which may be that of a wire that all nodes share. */
 		usec_t took_us = other->distance.pong_took_us,
 		       queue_us = took_us - MIN(took_us, other->distance.fastest_us);

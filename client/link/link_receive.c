@@ -13,7 +13,7 @@ static void link_goaway(struct link *link)
 	link_mark_dirty(link);
 }
 
-static struct link_try *find_sent(const struct link *link, uint64_t id)
+struct link_try *link_find_sent(const struct link *link, uint64_t id)
 {
 	/* Ids are the hash: unique on a connection, so the first is the only one. */
 	struct hmap_node *node = hmap_first_same(&link->sent, hash_u64(id));
@@ -121,7 +121,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		return;
 	}
 	const struct msg *m = &reply->msg;
-	struct link_try *t = is_reply ? find_sent(link, m->id) : NULL;
+	struct link_try *t = is_reply ? link_find_sent(link, m->id) : NULL;
 	if (m->opcode != OP_HELLO || !link_is_of_other_cluster(link, &m->hello.cluster))
 		link->set->events->received(link, m, t ? t->sent_us : 0);
 	if (link->state == LINK_GREETING && is_reply && m->opcode == link->awaited) {
@@ -203,6 +203,7 @@ static size_t link_take_header(struct link *link, const uint8_t *bytes, size_t s
 	if (take < reply_body_size(reply)) {
 		link->incoming = reply;
 		link->incoming_size = take;
+		link->incoming_us = link->heard_us;
 	} else {
 		link_take_frame(link, reply);
 	}
@@ -218,8 +219,10 @@ static void link_take_bytes(struct link *link, size_t got)
 			link->bytes_moved_us = link->heard_us;
 		link->incoming_size += take;
 		got -= take;
-		if (link->incoming_size < reply_body_size(link->incoming))
+		if (link->incoming_size < reply_body_size(link->incoming)) {
+			link_watch_transfer(link);
 			return;
+		}
 		link_take_frame(link, TAKE_PTR(link->incoming));
 	}
 	if (link->state == LINK_IDLE)

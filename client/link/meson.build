@@ -3,6 +3,7 @@ client_sources += files(
   'congestion.c',
   'credentials.c',
   'link.c',
+  'link_bypass.c',
   'link_cluster.c',
   'link_connect.c',
   'link_distance.c',

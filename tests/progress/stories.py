@@ -18,6 +18,10 @@ BURST = Job('put', 'async', width=8000, keys=8000, level='strong', start_ms=100,
 RESTARTED = Program(nodes=1, shards=(1,), events=(Fault('kill', 0, 0, 100),))
 TWO_OF_FIVE_DOWN = Program(nodes=5, shards=(1,) * 5, rtt_ms=80, zoned=1, events=(
     Fault('kill', 1, 0, FOR_EVER_MS), Fault('kill', 2, 0, FOR_EVER_MS), Fault('kill', 0, 3000, 3500)))
+BATCH_BESIDE_BURST = Program(rtt_ms=30, client_mbit=5, shards=(8, 8, 8), jobs=(
+    Job('add', 'async', width=4666, start_ms=61, keys=771, strong_writes=1, level='strong'),
+    Job(form='batch', width=174, start_ms=136, keys=185, filled=185, in_order=1, size=26_891, level='strong',
+        timeout_ms=15_000)))
 
 # The name, the bound in milliseconds, and the program.
 STORIES = [
@@ -28,6 +32,19 @@ STORIES = [
         BURST, Job(mix, threads=16, rounds=12, keys=16, filled=16, size=1_000_000, level='strong'))))
       for name, mix in (('blocking_large_puts_leave_a_burst_its_share', 'put'),
                         ('blocking_large_gets_leave_a_burst_its_share', 'get'))),
+
+    ('one_large_get_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 2000, Program(
+        nodes=1, shards=(1,), client_mbit=5, jobs=(
+            BURST._replace(width=2000, timeout_ms=0),
+            Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=15_000)))),
+
+    ('a_batch_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 5000, BATCH_BESIDE_BURST),
+    ('that_batch_crosses_the_link_once', 9000, BATCH_BESIDE_BURST._replace(jobs=BATCH_BESIDE_BURST.jobs[::-1])),
+
+    ('a_large_get_keeps_the_slow_link_if_it_needs_all_its_time', 7500, Program(
+        nodes=1, shards=(1,), client_mbit=5, jobs=(
+            Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=7500),
+            BURST._replace(mix='get', width=1000, keys=100, filled=100, size=2000, timeout_ms=0)))),
 
     ('hurried_large_puts_do_not_time_out_for_the_sake_of_a_burst', 4000, Program(rtt_ms=2, client_mbit=56, jobs=(
         Job('put,del', threads=6, rounds=40, keys=12, in_order=1, size=58_899, level='strong', timeout_ms=100),

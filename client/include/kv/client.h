@@ -12,7 +12,7 @@
  *     kv_close(client, 0);
  *     kv_config_free(config);
  *
- * A client discovers the cluster through any of its endpoints, keeps one connection per node, and sends each
+ * A client discovers the cluster through any of its endpoints, usually keeps one connection per node, and sends each
  * request to a replica of its key. Requests share the connections, and any number of threads may call at once. For
  * many keys, use the batch or asynchronous calls.
  *
