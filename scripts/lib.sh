@@ -60,11 +60,10 @@ package_is_installed() {
 	[ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
 }
 
-# For the phase libraries. Debian's npm conflicts with other builds of Node.js, and Debian 13 has no redis-rack.
+# For the phase libraries. Debian 13 has no redis-rack.
 # The trial of django-cacheops is written for the version in Debian 12.
 library_packages() {
 	echo "$LIBRARY_PACKAGES"
-	command -v npm >/dev/null 2>&1 || echo npm
 	! grep -qs '^12' /etc/debian_version || echo ruby-redis-rack python3-django-cacheops
 }
 
@@ -147,9 +146,10 @@ configure() {
 
 # install_node_libraries DIRECTORY [FOLDER]: the Redis libraries that the tests and benchmarks use, or those of a FOLDER of tests/libraries.
 install_node_libraries() {
+	command -v npm >/dev/null 2>&1 || die "the Node.js libraries need Node.js 26 with npm, which is newer than Debian's; install it first"
 	mkdir -p "$1"
 	cp "$ROOT/tests/libraries/${2:-.}/package.json" "$ROOT/tests/libraries/${2:-.}/package-lock.json" "$1"
-	(cd "$1" && npm ci --ignore-scripts --no-audit --no-fund)
+	(cd "$1" && npm ci --engine-strict --ignore-scripts --no-audit --no-fund)
 }
 
 # build_workloads BUILD [ARGUMENT...]: builds the programs that tests/sim/seeds.py runs with these arguments.
