@@ -509,7 +509,7 @@ static struct link *link_of_node(struct engine *e, const struct map_node *node)
 {
 	for (uint32_t i = 0; i < e->links.count; i++) {
 		struct link *link = e->links.all[i];
-		if (link_is_open(link) && uuid_equal(&link->node, &node->uuid))
+		if (link_is_open(link) && !link->is_bypass && uuid_equal(&link->node, &node->uuid))
 			return link;
 	}
 	char address[ADDRESS_SIZE_MAX];

@@ -222,6 +222,22 @@ enum send_lane order_lane(const struct request *r)
 /** The reads of a key have a line of their own, which uses only `count` and `lane`. */
 static uint64_t readers_hash(uint32_t bucket, uint64_t hash) { return ~line_hash(bucket, hash); }
 
+bool order_binds_to_link(const struct request *r)
+{
+	if (r->seat.chain)
+		return true;
+
+	const struct hmap *lines = &r->engine->order_lines;
+	for (uint32_t i = 0; i < r->order.count; i++) {
+		bool has_readers = hmap_first_same(lines, ~r->order.tickets[i].line->node.hash) != NULL;
+		if (has_readers)
+			return true;
+	}
+
+	bool is_read_of_key = r->order.count == 0 && r->target == TARGET_KEY;
+	return is_read_of_key && hmap_first_same(lines, line_hash(r->msg.request.bucket, r->key_hash));
+}
+
 /** True if the caller of the read R may write its key before R has ended. */
 static bool is_async_read(const struct request *r)
 {

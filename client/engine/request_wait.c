@@ -396,8 +396,7 @@ void request_offered(struct link_try *t, struct link *bypass)
 {
 	struct request *r = request_of(t);
 
-	/* The writes of a chain share one connection. */
-	if (r->seat.chain || !opcode_has(r->msg.opcode, IS_OPERATION))
+	if (!opcode_has(r->msg.opcode, IS_OPERATION) || order_binds_to_link(r))
 		return;
 
 	if (r->phase == REQUEST_SENT) {

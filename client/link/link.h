@@ -168,13 +168,14 @@ struct link {
 	char address[ADDRESS_SIZE_MAX]; /* read-only */
 	uint32_t number;                /* read-only: its index in the set */
 	bool aside;                     /* read-only: only for requests that name this address */
-	enum link_state state;          /* read-only */
-	bool draining;                  /* read-only */
-	struct ilink dirty;             /* in the set's list */
-	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
-	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
-	uint32_t feature_level;         /* read-only: the highest that the node supports */
-	uint32_t region; /* of the node, by region_id, from its HELLO or the map; 0: none, or not known */
+	bool is_bypass; /* read-only: a second link to a node, which tells nothing about it (link_bypass.c) */
+	enum link_state state;  /* read-only */
+	bool draining;          /* read-only */
+	struct ilink dirty;     /* in the set's list */
+	node_id expected;       /* node of the map that should answer here, or NODE_NONE */
+	struct uuid node;       /* read-only: who answered last; zero: nobody yet */
+	uint32_t feature_level; /* read-only: the highest that the node supports */
+	uint32_t region;        /* of the node, by region_id, from its HELLO or the map; 0: none, or not known */
 	char redis_address[ADDRESS_SIZE_MAX + 1]; /* read-only: of the node's Redis port; empty: none */
 	uint64_t owner;                           /* read-only: the user of this connection, for request IDs */
 	bool foreign; /* read-only: its last greeting came from a node of another cluster */
@@ -229,9 +230,9 @@ struct link {
 	size_t input_size;
 	struct reply *incoming; /* frame whose body is being read */
 	size_t incoming_size;
-	usec_t incoming_us;     /* when its first bytes came */
-	struct link *bypass;    /* the second link to the same address (link_bypass.c); NULL: none so far */
-	usec_t bypass_again_us; /* it is not offered again before */
+	usec_t incoming_us;    /* when its first bytes came */
+	struct link *bypass;   /* the second link to the same address (link_bypass.c); NULL: none so far */
+	usec_t watch_again_us; /* link_bypass.c does not look at `incoming` before */
 	usec_t upload_checked_us;
 	bool is_uploading; /* as of then */
 	uint32_t failures;

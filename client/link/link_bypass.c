@@ -1,30 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Moves a backlog to a second connection while one slow response holds it up.
+ * Moves requests to a second connection while the slow response to one that has passed them holds them up.
  *
  * The problem: a get passes a burst (send_queue.h), and its value turns out to have 4 MB. A frame cannot be interrupted, so at 5 Mbit/s the burst
  * stands still for 6 s, although it needed only one more second. Two connections to the node share the wire instead.
  *
- * The second connection is opened only then, and stays open for the next time. It is offered the queue, and those requests in flight that the
- * get has passed, since their responses are stuck too. The engine decides which of them may move.
+ * The second connection is opened only then, and stays open for the next time. It is offered the requests that the get has passed, whether
+ * they are queued or in flight, and the engine decides which of them may move. Later requests stay: they would have come after the get anyway.
  */
 #include "client/link/link_inside.h"
 
 enum {
 	WATCH_ROUND_TRIPS =
-		4,          /* until the rate of a transfer means something; a new connection takes about as many */
-	BACKLOG_FACTOR = 2, /* a backlog of so many times the response loses too little to move */
-	SPARE_SHARE = 8,    /* the response keeps this part of its time in reserve */
+		4, /* until the rate of a transfer means something; a new connection takes about as many */
+	LOOK_AGAIN_MS = 10,
+	SPARE_SHARE = 8, /* the response keeps this part of its time in reserve */
 };
 
-/** The requests beside the one whose response is arriving. */
-static size_t waiting_count(const struct link *link)
+/** What waits for one slow response. */
+struct jam {
+	size_t passed_count;
+	bool has_passed_read;
+	bool has_timed_bystander; /* a request in flight that would stay, and has a timeout of the caller's */
+};
+
+/** One that has passed others itself may have a large response too, which would then come twice. */
+static bool was_passed(const struct link_try *t, const struct link_try *slow)
 {
-	return link->queue.count + link_owed_count(link) - MIN(link_owed_count(link), (size_t)1);
+	return t->number < slow->number && !t->has_passed;
 }
 
-/** True if the backlog of LINK should go on beside the response to T, which is arriving. */
-static bool is_worth_moving(const struct link *link, const struct link_try *t, usec_t now_us)
+static void add_passed(struct jam *jam, const struct link_try *t)
+{
+	jam->passed_count++;
+	jam->has_passed_read |= !t->writes;
+}
+
+static struct jam jam_behind(const struct link *link, const struct link_try *slow)
+{
+	struct jam jam = {0};
+	for (struct ilink *l = ilist_first(&link->in_flight); l; l = ilist_next(&link->in_flight, l)) {
+		const struct link_try *t = try_in_flight(l);
+		if (was_passed(t, slow))
+			add_passed(&jam, t);
+		else if (t != slow && !t->keeps_place)
+			jam.has_timed_bystander = true;
+	}
+
+	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
+		for (struct ilink *l = ilist_first(lane); l; l = ilist_next(lane, l)) {
+			if (was_passed(try_of(l), slow))
+				add_passed(&jam, try_of(l));
+		}
+	}
+	return jam;
+}
+
+/** True if the requests that SLOW has passed should go on beside its response, which is arriving. */
+static bool is_worth_moving(const struct link *link, const struct link_try *slow, usec_t now_us)
 {
 	usec_t least_us = MAX(SEND_BACKLOG_MS * USEC_PER_MSEC, WATCH_ROUND_TRIPS * link->distance.fastest_us);
 	usec_t took_us = now_us - link->incoming_us;
@@ -32,18 +65,28 @@ static bool is_worth_moving(const struct link *link, const struct link_try *t, u
 		return false;
 
 	size_t left_size = reply_body_size(link->incoming) - link->incoming_size;
-	size_t backlog_size = waiting_count(link) * link->queue.usual_size;
 	bool ends_soon = took_us * left_size / link->incoming_size < least_us;
-	if (ends_soon || backlog_size > BACKLOG_FACTOR * left_size)
+	if (ends_soon)
+		return false;
+
+	/* The size of a bystander's response is unknown, and so is the time that it can spare. */
+	struct jam jam = jam_behind(link, slow);
+	if (jam.passed_count == 0 || jam.has_timed_bystander)
+		return false;
+
+	/* A burst of more bytes than the response loses little by waiting. */
+	size_t passed_size = jam.passed_count * link->queue.usual_size;
+	if (passed_size > left_size)
 		return false;
 
 	/* The default timeout lasts while bytes arrive. */
-	if (t->keeps_place)
+	if (slow->keeps_place)
 		return true;
 
-	/* The backlog takes at most half of the wire. */
-	usec_t shared_us = took_us * (left_size + MIN(backlog_size, left_size)) / link->incoming_size;
-	return now_us + shared_us + shared_us / SPARE_SHARE < t->deadline_us;
+	/* Any of the reads may be large too, and then takes half of the wire. */
+	size_t beside_size = jam.has_passed_read ? left_size : passed_size;
+	usec_t shared_us = took_us * (left_size + beside_size) / link->incoming_size;
+	return now_us + shared_us + shared_us / SPARE_SHARE < slow->deadline_us;
 }
 
 /** The second link to the node of LINK, if it can take requests. Otherwise NULL, and it is being connected if that makes sense. */
@@ -56,6 +99,7 @@ static struct link *ready_bypass(struct link *link, usec_t now_us)
 	if (!bypass)
 		return NULL;
 
+	bypass->is_bypass = true;
 	if (!link_is_open(bypass)) {
 		link_reach(bypass, now_us);
 		return NULL;
@@ -69,27 +113,22 @@ static struct link *ready_bypass(struct link *link, usec_t now_us)
 		link_probe(bypass, now_us);
 		return NULL;
 	}
-
-	/* It was measured on a full wire. Its delay would pass for distance, and LINK for a node that lags (link_lag.c). */
-	bypass->distance.fastest_us = MIN(bypass->distance.fastest_us, link->distance.fastest_us);
 	return bypass;
 }
 
-static void offer(struct link *link, const struct link_try *slow, struct link *bypass)
+static void offer_passed(struct link *link, const struct link_try *slow, struct link *bypass)
 {
 	for (struct ilink *l = ilist_first(&link->in_flight), *next; l; l = next) {
 		next = ilist_next(&link->in_flight, l);
-		struct link_try *t = try_in_flight(l);
-
-		/* One that has passed others itself may have a large response too, which would then come twice. */
-		if (t->number < slow->number && !t->has_passed)
-			link->set->events->offered(t, bypass);
+		if (was_passed(try_in_flight(l), slow))
+			link->set->events->offered(try_in_flight(l), bypass);
 	}
 
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
 		for (struct ilink *l = ilist_first(lane), *next; l; l = next) {
 			next = ilist_next(lane, l);
-			link->set->events->offered(try_of(l), bypass);
+			if (was_passed(try_of(l), slow))
+				link->set->events->offered(try_of(l), bypass);
 		}
 	}
 }
@@ -97,21 +136,19 @@ static void offer(struct link *link, const struct link_try *slow, struct link *b
 void link_watch_transfer(struct link *link)
 {
 	KV_ASSERT(link->incoming);
-
-	/* A link that is aside is no node's usual one, and may be a bypass itself. */
-	if (waiting_count(link) == 0 || link->aside || link->heard_us < link->bypass_again_us)
+	usec_t now_us = link->heard_us;
+	if (link->is_bypass || now_us < link->watch_again_us)
 		return;
 
-	/* What has passed nobody would have come first in any case. */
-	const struct link_try *t = link_find_sent(link, link->incoming->header.request_id);
-	if (!t || !t->has_passed || !is_worth_moving(link, t, link->heard_us))
+	link->watch_again_us = now_us + LOOK_AGAIN_MS * USEC_PER_MSEC;
+	const struct link_try *slow = link_find_sent(link, link->incoming->header.request_id);
+	if (!slow || !slow->has_passed || !is_worth_moving(link, slow, now_us))
 		return;
 
-	struct link *bypass = ready_bypass(link, link->heard_us);
+	struct link *bypass = ready_bypass(link, now_us);
 	if (!bypass)
 		return;
 
-	/* Some requests have to stay, and are not to be offered again after each read. */
-	link->bypass_again_us = link->heard_us + SEND_BACKLOG_MS * USEC_PER_MSEC;
-	offer(link, t, bypass);
+	offer_passed(link, slow, bypass);
+	link->watch_again_us = USEC_NEVER;
 }

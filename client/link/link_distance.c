@@ -27,6 +27,10 @@ static void survey(struct link_set *set)
 		set->span_us = MAX(set->span_us, set->all[i]->distance.span_us);
 	set->spread = set->span_us > 0;
 	for (uint32_t i = 0; i < set->count; i++) {
+		/* A full wire is no distance. */
+		if (set->all[i]->is_bypass)
+			continue;
+
 		const struct link_distance *d = &set->all[i]->distance;
 		longest_us = MAX(longest_us, d->fastest_us ? d->fastest_us : d->reached_us);
 		set->spread |= d->fastest_us != 0 && link_distance_us(set->all[i]) > 0;

@@ -38,8 +38,8 @@ static usec_t others_allow_us(const struct link *link)
 		    other->distance.ponged_us < link->compared_us)
 			continue;
 
-		/* That is the same node. */
-		if (other == link->bypass)
+		/* It was measured on a full wire, and may lead to the same node. */
+		if (other->is_bypass)
 			continue;
 
 		/* Its PING has waited in a queue, which may be that of a wire that all nodes share. */
@@ -161,6 +161,10 @@ void link_lag_watch(struct link *link, usec_t now_us)
 
 	/* The program wants no early retries, or there is no other node. */
 	if (set->config->hedge_ms == 0 || set->config->retry_attempts == 1 || set->count < 2)
+		return;
+
+	/* It shares the wire with a large response, and is slow for that reason. */
+	if (link->is_bypass)
 		return;
 
 	link->lag_timer.fire = on_lag_timer;

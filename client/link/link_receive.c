@@ -203,7 +203,7 @@ static size_t link_take_header(struct link *link, const uint8_t *bytes, size_t s
 	if (take < reply_body_size(reply)) {
 		link->incoming = reply;
 		link->incoming_size = take;
-		link->incoming_us = link->heard_us;
+		link->incoming_us = link->watch_again_us = link->heard_us;
 	} else {
 		link_take_frame(link, reply);
 	}

@@ -326,6 +326,10 @@ static void link_ping(struct link *link)
 
 static bool has_failed_too_often(const struct link *link)
 {
+	/* The responses that it owes are behind a large one, which is still moving. */
+	if (link->incoming && clock_mono_us() < link->bytes_moved_us + link_patience_us(link))
+		return false;
+
 	return link->abandoned > link->window / 2 && link->failures >= LINK_FAILURES_MAX;
 }
 

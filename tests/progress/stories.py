@@ -22,6 +22,14 @@ BATCH_BESIDE_BURST = Program(rtt_ms=30, client_mbit=5, shards=(8, 8, 8), jobs=(
     Job('add', 'async', width=4666, start_ms=61, keys=771, strong_writes=1, level='strong'),
     Job(form='batch', width=174, start_ms=136, keys=185, filled=185, in_order=1, size=26_891, level='strong',
         timeout_ms=15_000)))
+LARGE_GET = Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=15_000)
+SMALL_PUTS = BURST._replace(width=2000, timeout_ms=0)
+SMALL_GETS = BURST._replace(mix='get', width=1000, keys=100, filled=100, size=2000, timeout_ms=0)
+
+
+def on_slow_link(*jobs):
+    return Program(nodes=1, shards=(1,), client_mbit=5, jobs=jobs)
+
 
 # The name, the bound in milliseconds, and the program.
 STORIES = [
@@ -33,18 +41,27 @@ STORIES = [
       for name, mix in (('blocking_large_puts_leave_a_burst_its_share', 'put'),
                         ('blocking_large_gets_leave_a_burst_its_share', 'get'))),
 
-    ('one_large_get_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 2000, Program(
-        nodes=1, shards=(1,), client_mbit=5, jobs=(
-            BURST._replace(width=2000, timeout_ms=0),
-            Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=15_000)))),
+    ('one_large_get_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 2000,
+     on_slow_link(SMALL_PUTS, LARGE_GET)),
 
     ('a_batch_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 5000, BATCH_BESIDE_BURST),
     ('that_batch_crosses_the_link_once', 9000, BATCH_BESIDE_BURST._replace(jobs=BATCH_BESIDE_BURST.jobs[::-1])),
 
-    ('a_large_get_keeps_the_slow_link_if_it_needs_all_its_time', 7500, Program(
-        nodes=1, shards=(1,), client_mbit=5, jobs=(
-            Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=7500),
-            BURST._replace(mix='get', width=1000, keys=100, filled=100, size=2000, timeout_ms=0)))),
+    ('a_large_get_crosses_a_slow_link_once_beside_a_burst_of_gets', 11_000, on_slow_link(LARGE_GET, SMALL_GETS)),
+
+    ('a_large_get_keeps_the_slow_link_if_it_needs_all_its_time', 7500,
+     on_slow_link(LARGE_GET._replace(timeout_ms=7500), SMALL_GETS)),
+
+    ('so_does_a_second_get_behind_it', 7500,
+     on_slow_link(LARGE_GET._replace(threads=2, size=2_000_000, timeout_ms=7500), SMALL_GETS)),
+
+    ('so_does_a_get_that_has_passed_another_large_one', 8500, on_slow_link(
+        LARGE_GET._replace(timeout_ms=8500), SMALL_PUTS,
+        SMALL_GETS._replace(width=1, keys=1, filled=1, size=3_000_000, start_ms=150))),
+
+    ('a_later_burst_does_not_take_the_slow_link_from_a_large_get', 8500, on_slow_link(
+        LARGE_GET._replace(timeout_ms=8500), SMALL_PUTS,
+        SMALL_GETS._replace(width=200, size=20_000, start_ms=1500))),
 
     ('hurried_large_puts_do_not_time_out_for_the_sake_of_a_burst', 4000, Program(rtt_ms=2, client_mbit=56, jobs=(
         Job('put,del', threads=6, rounds=40, keys=12, in_order=1, size=58_899, level='strong', timeout_ms=100),
