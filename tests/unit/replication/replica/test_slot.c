@@ -56,7 +56,7 @@ static void too_many_slots_are_evicted_early_but_busy_ones_stay(void **state)
 {
 	struct slots s;
 	slots_setup(&s);
-	char name[8];
+	char name[16];
 	for (int i = 0; i < 10; i++) {
 		snprintf(name, sizeof name, "k%d", i);
 		struct slot *slot = slots_add(&s, 0, 0, 0, slice_str(name), (usec_t)i);
