@@ -73,7 +73,9 @@ const trials = {
   },
 
   async 'connect-redis'(url, key) {
-    const store = new (require('connect-redis').RedisStore)({ client: await nodeRedis(url) });
+    // Version 11 cannot be required.
+    const { RedisStore } = await import(`${process.env.KV_NODE_MODULES}/node_modules/connect-redis/dist/connect-redis.js`);
+    const store = new RedisStore({ client: await nodeRedis(url) });
     const session = require('express-session')({ store, secret: 'test', resave: false, saveUninitialized: false });
     const address = await serve(session, (request, response) => {
       if (request.path === '/login') request.session.user = key;
