@@ -304,10 +304,19 @@ bool request_awaits_readiness(struct request *r)
 
 void request_begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
 
+static void mark_one_tried(struct request *r, const struct link *link)
+{
+	r->tried[link->number / 64] |= UINT64_C(1) << link->number % 64;
+}
+
 void request_mark_tried(struct request *r, const struct link *link)
 {
-	if (link)
-		r->tried[link->number / 64] |= UINT64_C(1) << link->number % 64;
+	if (!link)
+		return;
+
+	mark_one_tried(r, link);
+	if (link->twin)
+		mark_one_tried(r, link->twin);
 }
 
 void request_spend_budget(struct engine *e)

@@ -243,7 +243,7 @@ void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us);
 /** When a try that is sent at NOW_US is given up. */
 usec_t request_try_end_us(const struct request *r, usec_t now_us);
 
-/** R does not go to LINK (may be NULL) again in this round. */
+/** R does not go to LINK (may be NULL) or its twin again in this round. */
 void request_mark_tried(struct request *r, const struct link *link);
 
 /** Ends R, from any phase, with the outcome and the reply of its copy HEDGE. */

@@ -168,7 +168,8 @@ struct link {
 	char address[ADDRESS_SIZE_MAX]; /* read-only */
 	uint32_t number;                /* read-only: its index in the set */
 	bool aside;                     /* read-only: only for requests that name this address */
-	bool is_bypass; /* read-only: a second link to a node, which tells nothing about it (link_bypass.c) */
+	bool is_bypass;    /* read-only: a second link to a node, which tells nothing about it (link_bypass.c) */
+	struct link *twin; /* read-only: its bypass, or the link whose bypass it is; NULL: none */
 	enum link_state state;  /* read-only */
 	bool draining;          /* read-only */
 	struct ilink dirty;     /* in the set's list */
@@ -231,7 +232,6 @@ struct link {
 	struct reply *incoming; /* frame whose body is being read */
 	size_t incoming_size;
 	usec_t incoming_us;    /* when its first bytes came */
-	struct link *bypass;   /* the second link to the same address (link_bypass.c); NULL: none so far */
 	usec_t watch_again_us; /* link_bypass.c does not look at `incoming` before */
 	usec_t upload_checked_us;
 	bool is_uploading; /* as of then */

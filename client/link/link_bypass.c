@@ -92,14 +92,16 @@ static bool is_worth_moving(const struct link *link, const struct link_try *slow
 /** The second link to the node of LINK, if it can take requests. Otherwise NULL, and it is being connected if that makes sense. */
 static struct link *ready_bypass(struct link *link, usec_t now_us)
 {
-	if (!link->bypass)
-		link->bypass = link_add(link->set, link->address);
+	if (!link->twin)
+		link->twin = link_add(link->set, link->address);
 
-	struct link *bypass = link->bypass;
+	struct link *bypass = link->twin;
 	if (!bypass)
 		return NULL;
 
 	bypass->is_bypass = true;
+	bypass->twin = link;
+
 	if (!link_is_open(bypass)) {
 		link_reach(bypass, now_us);
 		return NULL;

@@ -218,7 +218,11 @@ void link_note_quorum(struct link *link, const struct msg_result *pong)
 		set->quorum_us = MAX(set->quorum_us, set->all[i]->aside ? 0 : set->all[i]->quorum_us);
 }
 
-bool link_is_established(const struct link *link) { return link->operations >= ESTABLISHED_OPERATIONS; }
+bool link_is_established(const struct link *link)
+{
+	const struct link *first = link->is_bypass ? link->twin : link;
+	return first->operations >= ESTABLISHED_OPERATIONS;
+}
 
 bool link_is_quick(const struct link *link, usec_t now_us)
 {

@@ -163,10 +163,6 @@ void link_lag_watch(struct link *link, usec_t now_us)
 	if (set->config->hedge_ms == 0 || set->config->retry_attempts == 1 || set->count < 2)
 		return;
 
-	/* It shares the wire with a large response, and is slow for that reason. */
-	if (link->is_bypass)
-		return;
-
 	link->lag_timer.fire = on_lag_timer;
 	timer_set(link->set, &link->lag_timer, now_us + step_us(link));
 }

@@ -63,6 +63,10 @@ STORIES = [
         LARGE_GET._replace(timeout_ms=8500), SMALL_PUTS,
         SMALL_GETS._replace(width=200, size=20_000, start_ms=1500))),
 
+    ('a_burst_leaves_its_second_connection_if_the_node_is_cut_off', 3000, Program(
+        zoned=1, client_mbit=20, events=(Fault('cut', 0, 350, FOR_EVER_MS),), jobs=(
+            BURST._replace(width=4000, timeout_ms=30_000), LARGE_GET._replace(size=1_500_000, timeout_ms=0)))),
+
     ('hurried_large_puts_do_not_time_out_for_the_sake_of_a_burst', 4000, Program(rtt_ms=2, client_mbit=56, jobs=(
         Job('put,del', threads=6, rounds=40, keys=12, in_order=1, size=58_899, level='strong', timeout_ms=100),
         BURST._replace(width=1061, threads=17, keys=52, in_order=1, size=48, start_ms=0)))),
