@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from helpers.certificates import CA, KEY, certify, openssl
 from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.users import HASH_TIMEOUT
 
 TRIP = 0.4
 
@@ -118,7 +119,7 @@ class Distant(Cluster):
         wait_for('a healthy cluster', lambda: self.must('health') is not None, seconds=60)
         password = self.secret('root.pw', b'far-away-and-long')
         together(lambda: self.must('bucket', 'create', 'bank', '--strong-writes'),
-                 lambda: self.must('user', 'add', 'root', '--password-file', password))
+                 lambda: self.must('user', 'add', 'root', '--password-file', password, *HASH_TIMEOUT))
         self.must('user', 'grant', 'root', 'admin')
         self.must('auth', 'enable')
         self.environment.update(KVCTL_USER='root', KVCTL_PASSWORD_FILE=password)

@@ -4,6 +4,9 @@
 from helpers.certificates import KEY, openssl
 from helpers.wire import NOBODY
 
+# A hash takes half a second of a processor, which a busy machine gives out slowly.
+HASH_TIMEOUT = '--timeout', '50s'
+
 
 def password_file(c, name, password=None):
     with open(c.path(name + '.pw'), 'w', encoding='utf-8') as file:
@@ -16,7 +19,7 @@ def login(c, name):
 
 
 def add_user(c, name, access=None, bucket='0'):
-    c.must('user', 'add', name, '--password-file', password_file(c, name))
+    c.must('user', 'add', name, '--password-file', password_file(c, name), *HASH_TIMEOUT)
     if access:
         c.must('role', 'add', name)
         c.must('role', 'grant', name, access, '--bucket', bucket, '--prefix', 'a/')
