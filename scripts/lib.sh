@@ -146,7 +146,11 @@ configure() {
 
 # install_node_libraries DIRECTORY [FOLDER]: the Redis libraries that the tests and benchmarks use, or those of a FOLDER of tests/libraries.
 install_node_libraries() {
-	command -v npm >/dev/null 2>&1 || die "the Node.js libraries need Node.js 26 with npm, which is newer than Debian's; install it first"
+	if ! command -v npm >/dev/null 2>&1; then
+		say "the Node.js libraries need Node.js 26 with npm, which is newer than Debian's; install it first"
+		return 1
+	fi
+
 	mkdir -p "$1"
 	cp "$ROOT/tests/libraries/${2:-.}/package.json" "$ROOT/tests/libraries/${2:-.}/package-lock.json" "$1"
 	(cd "$1" && npm ci --engine-strict --ignore-scripts --no-audit --no-fund)
