@@ -26,7 +26,7 @@ static bool is_hot(struct packer *p, const struct disk_key *key, usec_t now_us)
 	return hot;
 }
 
-bool packer_wants(struct packer *p, const struct disk_put *put, usec_t now_us)
+bool packer_wants(struct packer *p, const struct disk_put *put, bool disk_tight, usec_t now_us)
 {
 	if (!p->pool || put->remove || put->key.table != DISK_DATA)
 		return false;
@@ -46,7 +46,7 @@ bool packer_wants(struct packer *p, const struct disk_put *put, usec_t now_us)
 		return false;
 
 	/* The next write will probably replace this row too. */
-	if (is_hot(p, &put->key, now_us) && !p->disk_tight)
+	if (is_hot(p, &put->key, now_us) && !disk_tight)
 		return false;
 
 	return packed_row_is_promising(rec.value);

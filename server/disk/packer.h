@@ -27,7 +27,6 @@ enum {
 /** Starts zeroed. */
 struct packer {
 	struct reader *pool; /* public: NULL while no row may be packed */
-	bool disk_tight;     /* public: as commit_stats.room_tight */
 	struct packer_recent {
 		uint64_t hash;
 		usec_t written_us;
@@ -37,8 +36,8 @@ struct packer {
 /** Holds the bytes of one packed row. */
 struct packing;
 
-/** Notes PUT, and returns whether it is worth compressing. */
-bool packer_wants(struct packer *p, const struct disk_put *put, usec_t now_us);
+/** Notes PUT, and returns whether it is worth compressing. DISK_TIGHT is commit_stats.room_tight at this moment. */
+bool packer_wants(struct packer *p, const struct disk_put *put, bool disk_tight, usec_t now_us);
 
 /**
  * Replaces the value of OP by its packed row, now or before the commit thread uses it. OP is of a put that packer_wants, and belongs to

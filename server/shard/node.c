@@ -229,7 +229,6 @@ static void on_tick(void *data)
 			 .disk_frozen = atomic_load_explicit(&stats->room_frozen, memory_order_relaxed),
 			 .disk_exhausted = atomic_load_explicit(&stats->room_exhausted, memory_order_relaxed)},
 	};
-	n->packer.disk_tight = event.tick.disk_tight;
 
 	const struct shard_watermark siblings = collect_watermarks(n);
 	event.tick.siblings = &siblings;

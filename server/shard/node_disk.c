@@ -350,7 +350,10 @@ void node_disk_write(struct node *n, const struct action *write)
 	if (held < count) {
 		w->held = blob_ref(puts[held].value_in);
 		w->ops[held].value = puts[held].value;
-		if (packer_wants(&n->packer, &puts[held], clock_mono_us()))
+
+		const struct commit_stats *stats = commit_stats(n->config.commit);
+		bool disk_tight = atomic_load_explicit(&stats->room_tight, memory_order_relaxed);
+		if (packer_wants(&n->packer, &puts[held], disk_tight, clock_mono_us()))
 			w->packing = packer_pack(&n->packer, &w->write, &w->ops[held]);
 	}
 	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + count));

@@ -10,12 +10,14 @@
 enum { LARGE_SIZE = 4 * PACKER_LOOP_SIZE_MAX, WRITES = 30 };
 
 static struct packer packer;
+static bool disk_tight;
 static struct loop loop;
 static size_t done_count;
 
 static int set_up(void **state)
 {
 	packer = (struct packer){.pool = reader_new(2)};
+	disk_tight = false;
 	return loop_init(&loop, NULL) == KV_OK ? 0 : -1;
 }
 
@@ -39,7 +41,7 @@ static bool wants(struct packer *p, struct slice key, struct record rec, usec_t 
 {
 	struct blob *bytes = encode(rec, PACKED_ROW_VALUE_MIN);
 	const struct disk_put put = {.key = {.table = DISK_DATA, .key = key}, .value = blob_slice(bytes)};
-	bool wanted = packer_wants(p, &put, now_us);
+	bool wanted = packer_wants(p, &put, disk_tight, now_us);
 	blob_unref(bytes);
 	return wanted;
 }
@@ -59,7 +61,7 @@ static void only_records_that_are_likely_to_last_are_compressed(void **state)
 	assert_true(wants(&packer, slice_str("other"), string, 1));
 	assert_true(wants(&packer, key, string, 1 + PACKER_HOT_US));
 
-	packer.disk_tight = true;
+	disk_tight = true;
 	assert_true(wants(&packer, key, string, 2 + PACKER_HOT_US));
 }
 
