@@ -13,7 +13,7 @@ import sys
 
 from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
-from helpers.disks import MIB, compressed_rows
+from helpers.disks import LOG_BLOCK_SIZE, MIB, compressed_rows
 from helpers.encryption import PATIENCE, files_of, make_key, rows_of, run_kvd, succeeds, use_key
 from helpers.nodes import Nodes
 from helpers.resp import Connection, address_of, assert_trees_match_records, get
@@ -22,7 +22,6 @@ from helpers.resp import Connection, address_of, assert_trees_match_records, get
 ROWS = {f'key{size}': random.Random(size).randbytes(size // 2).hex() for size in (100, 4094, 4096, 20000, 2000000)}
 SIZE = sum(map(len, ROWS.values()))
 LARGE_COUNT = sum(len(value) >= 4096 for value in ROWS.values())
-LOG_BLOCK_SIZE = 32 << 10
 
 
 def metric(c, name, node='n1'):

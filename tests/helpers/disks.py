@@ -17,6 +17,8 @@ MIB = 1 << 20
 CLONE_NEWNS = 0x20000
 NODES = ['n1', 'n2', 'n3']
 COMPRESSED_ROW = bytes.fromhex('f26b767a')  # how one begins
+LOG_BLOCK_SIZE = 32 << 10
+LOG_HEADER_SIZE = 7  # each block begins with one, also in the middle of a row
 
 
 def make_rows(prefix, count, size):
@@ -44,12 +46,17 @@ def store_files(ctl, node, pattern):
     return sorted(glob.glob(os.path.join(data(ctl, node), 'store', pattern)))
 
 
+def without_block_headers(log):
+    return b''.join(log[at + LOG_HEADER_SIZE:at + LOG_BLOCK_SIZE] for at in range(0, len(log), LOG_BLOCK_SIZE))
+
+
 def compressed_rows(ctl, node):
     """How many the logs and table files of a store without encryption show, including obsolete ones."""
     count = 0
     for path in store_files(ctl, node, '*.log') + store_files(ctl, node, '*.sst'):
         with contextlib.suppress(FileNotFoundError), open(path, 'rb') as file:
-            count += file.read().count(COMPRESSED_ROW)
+            content = without_block_headers(file.read()) if path.endswith('.log') else file.read()
+            count += content.count(COMPRESSED_ROW)
     return count
 
 
