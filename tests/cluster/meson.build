@@ -67,6 +67,7 @@ cluster_tests = {
   'repair': [],
   'saved_id': [],
   'shards': [],
+  'slow_link': [],
   'tls': [],
   'transfers': [],
   'update': [],
@@ -76,7 +77,7 @@ cluster_tests = {
   'wrong_clock': [],
 }
 # What the build for the thread sanitizer runs of them.
-cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls', 'watch']
+cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'slow_link', 'tls', 'watch']
 # Those that take longest.
 cluster_long = ['chaos', 'deletes', 'membership', 'move_crash', 'repair']
 # Those that scripts/test leaves to its phase slow.
