@@ -15,11 +15,8 @@ enum {
 	WINDOW_IN_DOUBT = 64,   /* a newer one decides so many in one ballot */
 	RUN_WRITES_MAX = 16384, /* then the best node is chosen again */
 	STEPS_MAX = 100,        /* of a transaction; nodes would not group larger ones */
-	SLOW_SHARE = 2,         /* a write that takes more than this part of its timeout shrinks the window */
+	SLOW_SHARE = 2, /* a write that takes this part of its timeout, or REPEAT_AGE_US_MAX, shrinks the window */
 };
-
-/* So does one that takes this long. Replicas tell the outcome of a retry only for about ten seconds, whatever its timeout. */
-#define SLOW_US_MAX (2 * USEC_PER_SEC)
 
 struct write_chain {
 	struct ilist members; /* in the order of the calls */
@@ -197,7 +194,7 @@ void write_chain_note_queued(struct request *r)
 /** Writes had better wait here than at the node, where their timeouts run and a failure leaves them in doubt. */
 static void adjust_window(struct write_chain *chain, const struct request *answered)
 {
-	if (answered->took_us > MIN(answered->timeout_ms * USEC_PER_MSEC / SLOW_SHARE, SLOW_US_MAX))
+	if (answered->took_us > MIN(answered->timeout_ms * USEC_PER_MSEC / SLOW_SHARE, REPEAT_AGE_US_MAX))
 		chain->window = MAX(chain->window - 1, 1u);
 	else
 		chain->window = MIN(chain->window + 1, (uint32_t)WINDOW_MAX);

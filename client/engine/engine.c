@@ -603,6 +603,7 @@ static const struct link_events events = {.enter = enter,
 					  .refused = request_refused,
 					  .returned = request_requeue,
 					  .offered = request_offered,
+					  .asks_no_value = request_asks_no_value,
 					  .lags = request_lags};
 
 /* ---- The map ---- */

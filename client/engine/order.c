@@ -233,9 +233,7 @@ bool order_binds_to_link(const struct request *r)
 		if (has_readers)
 			return true;
 	}
-
-	bool is_read_of_key = r->order.count == 0 && r->target == TARGET_KEY;
-	return is_read_of_key && hmap_first_same(lines, line_hash(r->msg.request.bucket, r->key_hash));
+	return false;
 }
 
 /** True if the caller of the read R may write its key before R has ended. */

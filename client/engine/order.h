@@ -59,7 +59,7 @@ bool order_is_crowded(const struct crowd *crowd, const struct request *r);
 /** The lane for the operation R. While its key has writes in flight, that is theirs, so that R does not pass them. */
 enum send_lane order_lane(const struct request *r);
 
-/** True if R could pass another request of its key, or be passed by one, if it went on through another connection. */
+/** True if the write R could pass another request of its key, if it went on through another connection. */
 bool order_binds_to_link(const struct request *r);
 
 /** R has made progress, or has got its result, at AT_US. */

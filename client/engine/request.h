@@ -31,6 +31,9 @@ struct request;
 
 enum { POLL_AT_ONCE_MS = 1 }; /* park_ms of a poll that only learns whether a node serves it */
 
+/* A write that is older may be too old for a repeat: replicas tell its outcome only for about ten seconds, whatever its timeout. */
+#define REPEAT_AGE_US_MAX (2 * USEC_PER_SEC)
+
 enum request_target {
 	TARGET_KEY,     /* replicas of the partition of `key_hash`, then any node */
 	TARGET_ROW,     /* replicas of `partition`, or a node that passes it on to them */
@@ -232,6 +235,7 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 void request_refused(struct link_try *t, enum kv_status status, const char *why);
 void request_requeue(struct link_try *t);
 void request_lags(struct link_try *t);
+bool request_asks_no_value(struct link_try *t);
 void request_offered(struct link_try *t, struct link *bypass);
 
 /** For policies: R goes on at RESUME_US. */

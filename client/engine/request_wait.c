@@ -83,7 +83,7 @@ void request_follow_link(struct request *r, const struct link *link)
 		return;
 
 	/* The caller's timeouts have to shorten the queue of an overloaded node. */
-	usec_t bytes_us = link_bytes_moved_us(link);
+	usec_t bytes_us = link_wire_moved_us(link);
 	if (bytes_us > r->on_link.queued_us &&
 	    (request_has_default_timeout(r) || !link_is_overloaded(link, bytes_us)))
 		request_note_progress(r, PROGRESS_BYTES, bytes_us);
@@ -392,19 +392,33 @@ void request_lags(struct link_try *t)
 	leave_node(r);
 }
 
+bool request_asks_no_value(struct link_try *t)
+{
+	const struct request *r = request_of(t);
+	if (!request_is_write(r) || !opcode_has(r->msg.opcode, IS_OPERATION))
+		return false;
+
+	return r->msg.opcode == OP_TXN ? !returns_values(&r->msg.request.txn) : request_is_recoverable(r);
+}
+
 void request_offered(struct link_try *t, struct link *bypass)
 {
 	struct request *r = request_of(t);
+	KV_ASSERT(request_is_write(r));
 
-	if (!opcode_has(r->msg.opcode, IS_OPERATION) || order_binds_to_link(r))
+	if (order_binds_to_link(r))
 		return;
 
 	if (r->phase == REQUEST_SENT) {
 		if (r->tries_max == 1 || r->detours == DETOURS_MAX || !is_cheap_to_repeat(r))
 			return;
 
+		/* Its result is on the way, and the replicas might no longer know it. */
+		if (clock_mono_us() > t->sent_us + REPEAT_AGE_US_MAX)
+			return;
+
 		request_set_error(r, KV_DEADLINE, "a large response from %.80s is in the way", r->at->address);
-		r->maybe_applied |= request_is_write(r);
+		r->maybe_applied = true;
 		r->detours++;
 	}
 

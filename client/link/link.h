@@ -102,8 +102,10 @@ struct link_events {
 	void (*returned)(struct link_try *t); /* unsent or a read, and nothing has failed */
 	/* Its node lags. T is still on the link, and no other try may be taken off. */
 	void (*lags)(struct link_try *t);
-	/* Likewise, but T would get its response sooner through BYPASS, which leads to the same node. */
+	/* Likewise, but T, which asks for no value, would get its response sooner through BYPASS, which leads to the same node. */
 	void (*offered)(struct link_try *t, struct link *bypass);
+	/* True if T is a write whose success is only acknowledged, at most with a number. It stays on the link. */
+	bool (*asks_no_value)(struct link_try *t);
 };
 
 /** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */
@@ -294,6 +296,12 @@ usec_t link_ahead_moved_us(const struct link *link, const struct link_try *t);
 
 /** When a large value was last seen crossing the connection, in either direction. Responses wait behind it. */
 static inline usec_t link_bytes_moved_us(const struct link *link) { return link->bytes_moved_us; }
+
+/** The same for whatever a try on LINK can wait behind: a second link shares the wire with the response that it bypasses. */
+static inline usec_t link_wire_moved_us(const struct link *link)
+{
+	return link->is_bypass ? MAX(link->bytes_moved_us, link->twin->bytes_moved_us) : link->bytes_moved_us;
+}
 
 /** How much of the response to T, which was sent, has arrived; 0 only if nothing has. */
 uint32_t link_arrived_pct(const struct link *link, const struct link_try *t);

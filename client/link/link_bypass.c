@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Moves requests to a second connection while the slow response to one that has passed them holds them up.
+ * Moves writes to a second connection while the slow response to a request that has passed them holds them up.
  *
  * The problem: a get passes a burst (send_queue.h), and its value turns out to have 4 MB. A frame cannot be interrupted, so at 5 Mbit/s the burst
  * stands still for 6 s, although it needed only one more second. Two connections to the node share the wire instead.
  *
- * The second connection is opened only then, and stays open for the next time. It is offered the requests that the get has passed, whether
+ * The second connection is opened only then, and stays open for the next time. It is offered the writes that the get has passed, whether
  * they are queued or in flight, and the engine decides which of them may move. Later requests stay: they would have come after the get anyway.
+ *
+ * Writes use the direction that the response leaves idle, and take from it only their acknowledgements. Reads stay, because their values
+ * could take half of the wire, and so double the wait of every call behind the response.
  */
 #include "client/link/link_inside.h"
 
@@ -20,43 +23,36 @@ enum {
 /** What waits for one slow response. */
 struct jam {
 	size_t passed_count;
-	bool has_passed_read;
 	bool has_timed_bystander; /* a request in flight that would stay, and has a timeout of the caller's */
 };
 
-/** One that has passed others itself may have a large response too, which would then come twice. */
-static bool was_passed(const struct link_try *t, const struct link_try *slow)
+/** True if T belongs to the burst that SLOW has passed, and not to those that have passed it too. */
+static bool is_passed_write(const struct link *link, struct link_try *t, const struct link_try *slow)
 {
-	return t->number < slow->number && !t->has_passed;
-}
-
-static void add_passed(struct jam *jam, const struct link_try *t)
-{
-	jam->passed_count++;
-	jam->has_passed_read |= !t->writes;
+	return t->number < slow->number && !t->has_passed && link->set->events->asks_no_value(t);
 }
 
 static struct jam jam_behind(const struct link *link, const struct link_try *slow)
 {
 	struct jam jam = {0};
 	for (struct ilink *l = ilist_first(&link->in_flight); l; l = ilist_next(&link->in_flight, l)) {
-		const struct link_try *t = try_in_flight(l);
-		if (was_passed(t, slow))
-			add_passed(&jam, t);
+		struct link_try *t = try_in_flight(l);
+		if (is_passed_write(link, t, slow))
+			jam.passed_count++;
 		else if (t != slow && !t->keeps_place)
 			jam.has_timed_bystander = true;
 	}
 
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
 		for (struct ilink *l = ilist_first(lane); l; l = ilist_next(lane, l)) {
-			if (was_passed(try_of(l), slow))
-				add_passed(&jam, try_of(l));
+			if (is_passed_write(link, try_of(l), slow))
+				jam.passed_count++;
 		}
 	}
 	return jam;
 }
 
-/** True if the requests that SLOW has passed should go on beside its response, which is arriving. */
+/** True if the writes that SLOW has passed should go on beside its response, which is arriving. */
 static bool is_worth_moving(const struct link *link, const struct link_try *slow, usec_t now_us)
 {
 	usec_t least_us = MAX(SEND_BACKLOG_MS * USEC_PER_MSEC, WATCH_ROUND_TRIPS * link->distance.fastest_us);
@@ -83,9 +79,7 @@ static bool is_worth_moving(const struct link *link, const struct link_try *slow
 	if (slow->keeps_place)
 		return true;
 
-	/* Any of the reads may be large too, and then takes half of the wire. */
-	size_t beside_size = jam.has_passed_read ? left_size : passed_size;
-	usec_t shared_us = took_us * (left_size + beside_size) / link->incoming_size;
+	usec_t shared_us = took_us * (left_size + passed_size) / link->incoming_size;
 	return now_us + shared_us + shared_us / SPARE_SHARE < slow->deadline_us;
 }
 
@@ -122,14 +116,14 @@ static void offer_passed(struct link *link, const struct link_try *slow, struct 
 {
 	for (struct ilink *l = ilist_first(&link->in_flight), *next; l; l = next) {
 		next = ilist_next(&link->in_flight, l);
-		if (was_passed(try_in_flight(l), slow))
+		if (is_passed_write(link, try_in_flight(l), slow))
 			link->set->events->offered(try_in_flight(l), bypass);
 	}
 
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
 		for (struct ilink *l = ilist_first(lane), *next; l; l = next) {
 			next = ilist_next(lane, l);
-			if (was_passed(try_of(l), slow))
+			if (is_passed_write(link, try_of(l), slow))
 				link->set->events->offered(try_of(l), bypass);
 		}
 	}

@@ -9,7 +9,7 @@
  * A place is not a fair share if requests differ in size: 16 threads that put 1 MB each would leave a burst of small puts 1% of the connection.
  * So a request that has passed older ones pays back the time that its bytes have taken. If the 16 MB take 0.2 s, the queue is in order for the
  * next 0.2 s. Neither side then takes more than about twice as long as if it had been sent first. But nobody
- * waits for that for more than a small part of their timeout. One response can outlast the whole burst, which then moves to a second
+ * waits for that for more than a small part of their timeout. One response can outlast the whole burst, whose writes then move to a second
  * connection (link_bypass.c).
  *
  * A blocking call shares its lane with those of other threads, however large. So while other lanes pass it, its wait can double. Once that

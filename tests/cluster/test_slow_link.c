@@ -18,6 +18,8 @@ enum {
 	DELAY_MS = 10,
 	UP_BYTES_PER_MS = 100,
 	DOWN_BYTES_PER_MS = 600,
+	CRAWLING_BYTES_PER_MS = 130, /* the large value takes 16 s */
+	FORGOTTEN_MS = 12000,        /* by then a replica has forgotten a write that was replaced */
 	CALL_MS = 50000,
 	HOUR_S = 3600,
 };
@@ -45,12 +47,14 @@ static void configure_file(struct kv_config *config, const char *name, const cha
 	configure(config, name, path);
 }
 
-static void close_client(void *arg) { kv_close(client, 0); }
+static void close_client(void *kv) { kv_close(kv, 0); }
 
-static void log_in(struct cluster *c)
+static struct kv_client *log_in(const char *endpoint)
 {
 	struct kv_config *config = kv_config_new();
-	configure(config, "endpoints", c->endpoints);
+	configure(config, "endpoints", endpoint);
+	configure(config, "route", "endpoint");
+	configure(config, "level", "strong");
 	configure(config, "timeout_ms", "60000");
 	configure(config, "connect_timeout_ms", "50000");
 	configure(config, "user", "ada");
@@ -59,9 +63,11 @@ static void log_in(struct cluster *c)
 	configure_file(config, "cert_file", "client.pem");
 	configure_file(config, "key_file", "client.key");
 
-	assert_int_equal(kv_open(config, &client, NULL), KV_OK);
-	harness_at_teardown(close_client, NULL);
+	struct kv_client *kv;
+	assert_int_equal(kv_open(config, &kv, NULL), KV_OK);
+	harness_at_teardown(close_client, kv);
 	kv_config_free(config);
+	return kv;
 }
 
 static struct cluster *guarded_node(void)
@@ -85,14 +91,14 @@ static struct cluster *guarded_node(void)
 
 	/* The connections that remain are those of the client under test. */
 	kv_close(TAKE_PTR(c->client), 0);
-	log_in(c);
+	client = log_in(c->endpoints);
 	return c;
 }
 
-static void slow_down(struct cluster *c)
+static void slow_down(struct cluster *c, unsigned down_bytes_per_ms)
 {
 	const struct proxy_weather up = {.delay_ms = DELAY_MS, .bytes_per_ms = UP_BYTES_PER_MS};
-	const struct proxy_weather down = {.delay_ms = DELAY_MS, .bytes_per_ms = DOWN_BYTES_PER_MS};
+	const struct proxy_weather down = {.delay_ms = DELAY_MS, .bytes_per_ms = down_bytes_per_ms};
 	proxy_set(c->net, PROXY_CLIENTS, 0, &up);
 	proxy_set(c->net, 0, PROXY_CLIENTS, &down);
 }
@@ -160,7 +166,7 @@ static bool has_moved_or_ended(void *arg)
 static void increments_that_move_to_a_second_connection_count_once(void **state)
 {
 	struct cluster *c = guarded_node();
-	slow_down(c);
+	slow_down(c, DOWN_BYTES_PER_MS);
 
 	/* A busy machine may start the get too late to pass anything. */
 	int64_t rounds = 0;
@@ -182,10 +188,66 @@ static void increments_that_move_to_a_second_connection_count_once(void **state)
 	end_round(++rounds);
 }
 
+static void on_put(struct kv_client *kv, const struct kv_error *error, const struct kv_item *item, void *arg)
+{
+	*(struct kv_error *)arg = *error;
+	ended++;
+}
+
+static void put_all(struct kv_client *kv, struct kv_error errors[KEYS])
+{
+	for (unsigned i = 0; i < KEYS; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(kv_put_async(kv, NULL, S(key), S("v"), on_put, &errors[i], NULL), KV_OK);
+	}
+}
+
+static bool has_begun_large(void *arg)
+{
+	struct cluster *c = arg;
+	return proxy_bytes(c->net, 0, PROXY_CLIENTS) > LARGE_SIZE / 8 || ended > KEYS;
+}
+
+/** A call with a timeout keeps the burst from moving until it has timed out. */
+static enum kv_status get_behind_large(struct kv_client *kv, void *arg, struct kv_error *err)
+{
+	const struct kv_options options = {.size = sizeof options, .timeout_ms = FORGOTTEN_MS};
+	return kv_get(kv, &options, S("absent"), NULL, err);
+}
+
+static void ignore(struct kv_client *kv, const struct kv_error *error, const struct kv_item *item, void *arg) {}
+
+static bool have_both_bursts_ended(void *arg) { return ended == 2 * KEYS + 1; }
+
+static void a_late_move_leaves_no_replaced_write_in_doubt(void **state)
+{
+	static struct kv_error errors[KEYS], rival_errors[KEYS];
+	struct cluster *c = guarded_node();
+	struct kv_client *rival = log_in(c->nodes[0].client);
+	slow_down(c, CRAWLING_BYTES_PER_MS);
+
+	ended = 0;
+	put_all(client, errors);
+	harness_await(is_warm, NULL, CALL_MS, "the first puts");
+	assert_int_equal(kv_work_async(client, get_large, on_large, NULL, NULL), KV_OK);
+	assert_int_equal(kv_work_async(client, get_behind_large, ignore, NULL, NULL), KV_OK);
+
+	harness_await(has_begun_large, c, CALL_MS, "the large response");
+	put_all(rival, rival_errors);
+
+	harness_await(have_both_bursts_ended, NULL, CALL_MS, "the callbacks");
+	for (unsigned i = 0; i < KEYS; i++) {
+		assert_string_equal(errors[i].message, "");
+		assert_string_equal(rival_errors[i].message, "");
+	}
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(increments_that_move_to_a_second_connection_count_once),
+		harness_test(a_late_move_leaves_no_replaced_write_in_doubt),
 	};
 	return harness_run(argc, argv, "slow_link", tests);
 }

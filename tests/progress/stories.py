@@ -47,13 +47,13 @@ STORIES = [
     ('a_batch_that_passes_a_burst_on_a_slow_link_does_not_stop_it', 5000, BATCH_BESIDE_BURST),
     ('that_batch_crosses_the_link_once', 9000, BATCH_BESIDE_BURST._replace(jobs=BATCH_BESIDE_BURST.jobs[::-1])),
 
-    ('a_large_get_crosses_a_slow_link_once_beside_a_burst_of_gets', 11_000, on_slow_link(LARGE_GET, SMALL_GETS)),
+    ('a_large_get_crosses_a_slow_link_once_beside_a_burst_of_gets', 7000, on_slow_link(LARGE_GET, SMALL_GETS)),
 
-    ('a_large_get_keeps_the_slow_link_if_it_needs_all_its_time', 7500,
-     on_slow_link(LARGE_GET._replace(timeout_ms=7500), SMALL_GETS)),
+    ('a_large_get_keeps_the_slow_link_if_it_needs_all_its_time', 6900,
+     on_slow_link(LARGE_GET._replace(timeout_ms=6900), SMALL_PUTS._replace(width=8000))),
 
-    ('so_does_a_second_get_behind_it', 7500,
-     on_slow_link(LARGE_GET._replace(threads=2, size=2_000_000, timeout_ms=7500), SMALL_GETS)),
+    ('so_does_a_second_get_behind_it', 6900,
+     on_slow_link(LARGE_GET._replace(threads=2, size=2_000_000, timeout_ms=6900), SMALL_PUTS._replace(width=8000))),
 
     ('so_does_a_get_that_has_passed_another_large_one', 8500, on_slow_link(
         LARGE_GET._replace(timeout_ms=8500), SMALL_PUTS,
@@ -62,6 +62,10 @@ STORIES = [
     ('a_later_burst_does_not_take_the_slow_link_from_a_large_get', 8500, on_slow_link(
         LARGE_GET._replace(timeout_ms=8500), SMALL_PUTS,
         SMALL_GETS._replace(width=200, size=20_000, start_ms=1500))),
+
+    ('a_burst_of_gets_takes_no_time_from_a_later_call_behind_a_large_get', 6000, on_slow_link(
+        Job(filled=1, level='strong', start_ms=1500, timeout_ms=7000),
+        LARGE_GET._replace(timeout_ms=0), SMALL_GETS._replace(width=1500))),
 
     ('a_burst_leaves_its_second_connection_if_the_node_is_cut_off', 3000, Program(
         zoned=1, client_mbit=20, events=(Fault('cut', 0, 350, FOR_EVER_MS),), jobs=(
