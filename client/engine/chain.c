@@ -15,7 +15,8 @@ enum {
 	WINDOW_IN_DOUBT = 64,   /* a newer one decides so many in one ballot */
 	RUN_WRITES_MAX = 16384, /* then the best node is chosen again */
 	STEPS_MAX = 100,        /* of a transaction; nodes would not group larger ones */
-	SLOW_SHARE = 2, /* a write that takes this part of its timeout, or REPEAT_AGE_US_MAX, shrinks the window */
+	SLOW_SHARE =
+		2, /* a write that outlasts this part of its timeout, or REPEAT_AGE_US_MAX, shrinks the window */
 };
 
 struct write_chain {

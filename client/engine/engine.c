@@ -602,8 +602,8 @@ static const struct link_events events = {.enter = enter,
 					  .lost = request_lost,
 					  .refused = request_refused,
 					  .returned = request_requeue,
-					  .offered = request_offered,
-					  .asks_no_value = request_asks_no_value,
+					  .may_bypass = request_may_bypass,
+					  .bypass = request_bypass,
 					  .lags = request_lags};
 
 /* ---- The map ---- */

@@ -235,8 +235,8 @@ void request_lost(struct link_try *t, bool sent, enum kv_status status, const ch
 void request_refused(struct link_try *t, enum kv_status status, const char *why);
 void request_requeue(struct link_try *t);
 void request_lags(struct link_try *t);
-bool request_asks_no_value(struct link_try *t);
-void request_offered(struct link_try *t, struct link *bypass);
+bool request_may_bypass(struct link_try *t);
+void request_bypass(struct link_try *t, struct link *bypass);
 
 /** For policies: R goes on at RESUME_US. */
 void request_pause_until(struct request *r, usec_t resume_us);

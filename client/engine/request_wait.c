@@ -392,31 +392,50 @@ void request_lags(struct link_try *t)
 	leave_node(r);
 }
 
-bool request_asks_no_value(struct link_try *t)
+/** The refusal of a condition carries the value that was found. */
+static bool has_condition(const struct msg_request *m)
 {
-	const struct request *r = request_of(t);
-	if (!request_is_write(r) || !opcode_has(r->msg.opcode, IS_OPERATION))
-		return false;
-
-	return r->msg.opcode == OP_TXN ? !returns_values(&r->msg.request.txn) : request_is_recoverable(r);
+	for (uint32_t i = 0; i < m->txn.count; i++) {
+		const struct txn_step *step = &m->txn.steps[i];
+		if (step->has_expected || step->fence != 0 || step->update.if_match || step->update.if_ttl)
+			return true;
+	}
+	return m->has_expected || m->has_expected_hash || m->fence != 0 || m->update.if_match || m->update.if_ttl;
 }
 
-void request_offered(struct link_try *t, struct link *bypass)
+/** True if R is a write whose response has no value, and is therefore small. */
+static bool is_only_acknowledged(const struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+	if (!request_is_write(r) || !opcode_has(r->msg.opcode, IS_OPERATION) || has_condition(m))
+		return false;
+
+	return r->msg.opcode == OP_TXN ? !returns_values(&m->txn) : request_is_recoverable(r);
+}
+
+bool request_may_bypass(struct link_try *t)
+{
+	const struct request *r = request_of(t);
+	if (!is_only_acknowledged(r) || order_binds_to_link(r))
+		return false;
+
+	if (r->sent_count == 0)
+		return true;
+
+	/* The replicas might no longer know its outcome when the repeat arrives. */
+	bool is_first_try = r->phase == REQUEST_SENT && r->sent_count == 1;
+	if (!is_first_try || clock_mono_us() > t->sent_us + REPEAT_AGE_US_MAX)
+		return false;
+
+	return r->tries_max > 1 && r->detours < DETOURS_MAX && is_cheap_to_repeat(r);
+}
+
+void request_bypass(struct link_try *t, struct link *bypass)
 {
 	struct request *r = request_of(t);
 	KV_ASSERT(request_is_write(r));
 
-	if (order_binds_to_link(r))
-		return;
-
 	if (r->phase == REQUEST_SENT) {
-		if (r->tries_max == 1 || r->detours == DETOURS_MAX || !is_cheap_to_repeat(r))
-			return;
-
-		/* Its result is on the way, and the replicas might no longer know it. */
-		if (clock_mono_us() > t->sent_us + REPEAT_AGE_US_MAX)
-			return;
-
 		request_set_error(r, KV_DEADLINE, "a large response from %.80s is in the way", r->at->address);
 		r->maybe_applied = true;
 		r->detours++;

@@ -102,10 +102,10 @@ struct link_events {
 	void (*returned)(struct link_try *t); /* unsent or a read, and nothing has failed */
 	/* Its node lags. T is still on the link, and no other try may be taken off. */
 	void (*lags)(struct link_try *t);
-	/* Likewise, but T, which asks for no value, would get its response sooner through BYPASS, which leads to the same node. */
-	void (*offered)(struct link_try *t, struct link *bypass);
-	/* True if T is a write whose success is only acknowledged, at most with a number. It stays on the link. */
-	bool (*asks_no_value)(struct link_try *t);
+	/* True if T, which is still on the link, loses nothing by going on through a second link to its node, and has a small response. */
+	bool (*may_bypass)(struct link_try *t);
+	/* Such a try is to go on through BYPASS. T is still on the link, and no other try may be taken off. */
+	void (*bypass)(struct link_try *t, struct link *bypass);
 };
 
 /** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */

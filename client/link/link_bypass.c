@@ -5,8 +5,8 @@
  * The problem: a get passes a burst (send_queue.h), and its value turns out to have 4 MB. A frame cannot be interrupted, so at 5 Mbit/s the burst
  * stands still for 6 s, although it needed only one more second. Two connections to the node share the wire instead.
  *
- * The second connection is opened only then, and stays open for the next time. It is offered the writes that the get has passed, whether
- * they are queued or in flight, and the engine decides which of them may move. Later requests stay: they would have come after the get anyway.
+ * The second connection is opened only then, and stays open for the next time. It takes the writes that the get has passed, whether
+ * they are queued or in flight, as far as the engine allows. Later requests stay: they would have come after the get anyway.
  *
  * Writes use the direction that the response leaves idle, and take from it only their acknowledgements. Reads stay, because their values
  * could take half of the wire, and so double the wait of every call behind the response.
@@ -22,31 +22,33 @@ enum {
 
 /** What waits for one slow response. */
 struct jam {
-	size_t passed_count;
+	size_t moving_count;
 	bool has_timed_bystander; /* a request in flight that would stay, and has a timeout of the caller's */
 };
 
-/** True if T belongs to the burst that SLOW has passed, and not to those that have passed it too. */
-static bool is_passed_write(const struct link *link, struct link_try *t, const struct link_try *slow)
+/** True if T may move, and belongs to the burst that SLOW has passed, not to those that have passed it too. */
+static bool would_move(const struct link *link, struct link_try *t, const struct link_try *slow)
 {
-	return t->number < slow->number && !t->has_passed && link->set->events->asks_no_value(t);
+	return t->number < slow->number && !t->has_passed && link->set->events->may_bypass(t);
 }
 
-static struct jam jam_behind(const struct link *link, const struct link_try *slow)
+/** Stops counting a long queue once more than COUNT_MAX would move. */
+static struct jam jam_behind(const struct link *link, const struct link_try *slow, size_t count_max)
 {
 	struct jam jam = {0};
 	for (struct ilink *l = ilist_first(&link->in_flight); l; l = ilist_next(&link->in_flight, l)) {
 		struct link_try *t = try_in_flight(l);
-		if (is_passed_write(link, t, slow))
-			jam.passed_count++;
+		if (would_move(link, t, slow))
+			jam.moving_count++;
 		else if (t != slow && !t->keeps_place)
 			jam.has_timed_bystander = true;
 	}
 
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
-		for (struct ilink *l = ilist_first(lane); l; l = ilist_next(lane, l)) {
-			if (is_passed_write(link, try_of(l), slow))
-				jam.passed_count++;
+		for (struct ilink *l = ilist_first(lane); l && jam.moving_count <= count_max;
+		     l = ilist_next(lane, l)) {
+			if (would_move(link, try_of(l), slow))
+				jam.moving_count++;
 		}
 	}
 	return jam;
@@ -65,21 +67,22 @@ static bool is_worth_moving(const struct link *link, const struct link_try *slow
 	if (ends_soon)
 		return false;
 
-	/* The size of a bystander's response is unknown, and so is the time that it can spare. */
-	struct jam jam = jam_behind(link, slow);
-	if (jam.passed_count == 0 || jam.has_timed_bystander)
+	/* A burst of more bytes than the response loses little by waiting. */
+	size_t count_max = left_size / MAX(link->queue.usual_size, (size_t)1);
+	struct jam jam = jam_behind(link, slow, count_max);
+	if (jam.moving_count == 0 || jam.moving_count > count_max)
 		return false;
 
-	/* A burst of more bytes than the response loses little by waiting. */
-	size_t passed_size = jam.passed_count * link->queue.usual_size;
-	if (passed_size > left_size)
+	/* The size of a bystander's response is unknown, and so is the time that it can spare. */
+	if (jam.has_timed_bystander)
 		return false;
 
 	/* The default timeout lasts while bytes arrive. */
 	if (slow->keeps_place)
 		return true;
 
-	usec_t shared_us = took_us * (left_size + passed_size) / link->incoming_size;
+	size_t moving_size = jam.moving_count * link->queue.usual_size;
+	usec_t shared_us = took_us * (left_size + moving_size) / link->incoming_size;
 	return now_us + shared_us + shared_us / SPARE_SHARE < slow->deadline_us;
 }
 
@@ -109,22 +112,27 @@ static struct link *ready_bypass(struct link *link, usec_t now_us)
 		link_probe(bypass, now_us);
 		return NULL;
 	}
+
+	/* Behind an earlier burst, a repeat could get too old. */
+	if (bypass->queue.count > 0)
+		return NULL;
+
 	return bypass;
 }
 
-static void offer_passed(struct link *link, const struct link_try *slow, struct link *bypass)
+static void move_passed(struct link *link, const struct link_try *slow, struct link *bypass)
 {
 	for (struct ilink *l = ilist_first(&link->in_flight), *next; l; l = next) {
 		next = ilist_next(&link->in_flight, l);
-		if (is_passed_write(link, try_in_flight(l), slow))
-			link->set->events->offered(try_in_flight(l), bypass);
+		if (would_move(link, try_in_flight(l), slow))
+			link->set->events->bypass(try_in_flight(l), bypass);
 	}
 
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
 		for (struct ilink *l = ilist_first(lane), *next; l; l = next) {
 			next = ilist_next(lane, l);
-			if (is_passed_write(link, try_of(l), slow))
-				link->set->events->offered(try_of(l), bypass);
+			if (would_move(link, try_of(l), slow))
+				link->set->events->bypass(try_of(l), bypass);
 		}
 	}
 }
@@ -145,6 +153,6 @@ void link_watch_transfer(struct link *link)
 	if (!bypass)
 		return;
 
-	offer_passed(link, slow, bypass);
+	move_passed(link, slow, bypass);
 	link->watch_again_us = USEC_NEVER;
 }

@@ -34,6 +34,7 @@ static struct result {
 	int64_t number;
 } sums[KEYS], large_get;
 static atomic_uint ended;
+static atomic_bool has_large_ended;
 
 static void configure(struct kv_config *config, const char *name, const char *value)
 {
@@ -124,6 +125,7 @@ static enum kv_status get_large(struct kv_client *kv, void *arg, struct kv_error
 static void on_large(struct kv_client *kv, const struct kv_error *error, const struct kv_item *item, void *arg)
 {
 	large_get.error = *error;
+	has_large_ended = true;
 	ended++;
 }
 
@@ -209,11 +211,15 @@ static bool has_begun_large(void *arg)
 	return proxy_bytes(c->net, 0, PROXY_CLIENTS) > LARGE_SIZE / 8 || ended > KEYS;
 }
 
-/** A call with a timeout keeps the burst from moving until it has timed out. */
+/** A call with a timeout keeps the burst from moving. One of these calls waits behind the large value, and times out. */
 static enum kv_status get_behind_large(struct kv_client *kv, void *arg, struct kv_error *err)
 {
 	const struct kv_options options = {.size = sizeof options, .timeout_ms = FORGOTTEN_MS};
-	return kv_get(kv, &options, S("absent"), NULL, err);
+	enum kv_status status;
+	do
+		status = kv_get(kv, &options, S("absent"), NULL, err);
+	while (status == KV_NOT_FOUND && !has_large_ended);
+	return status;
 }
 
 static void ignore(struct kv_client *kv, const struct kv_error *error, const struct kv_item *item, void *arg) {}
@@ -228,6 +234,7 @@ static void a_late_move_leaves_no_replaced_write_in_doubt(void **state)
 	slow_down(c, CRAWLING_BYTES_PER_MS);
 
 	ended = 0;
+	has_large_ended = false;
 	put_all(client, errors);
 	harness_await(is_warm, NULL, CALL_MS, "the first puts");
 	assert_int_equal(kv_work_async(client, get_large, on_large, NULL, NULL), KV_OK);
