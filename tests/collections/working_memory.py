@@ -22,6 +22,7 @@ SIZE = ITEMS * ITEM_SIZE
 LIMIT = max(64 << 20, SIZE * 3 // 2)
 FLOODING_CLIENTS = 150
 LARGE_VALUE = b'v' * 4_000_000
+FLOODED_KEYS = 8  # more than the cache holds: replies share a cached value, and would need no memory
 KEY_FIELD, DEADLINE_FIELD = 4, 7
 PATIENT = '--bucket', 'redis', '--timeout', '60s'
 
@@ -133,16 +134,16 @@ def a_native_search_ends_while_its_list_changes(c):
 
 
 @contextlib.contextmanager
-def flood(c, *words):
+def flood(c, command, *values):
     """Redis clients, which wait for memory as long as it takes, repeat a command."""
     ended = threading.Event()
 
-    def repeat():
+    def repeat(key):
         with connect(c) as r:
             while not ended.is_set():
-                r(*words)
+                r(command, key, *values)
 
-    threads = [threading.Thread(target=repeat) for _ in range(FLOODING_CLIENTS)]
+    threads = [threading.Thread(target=repeat, args=[client % FLOODED_KEYS]) for client in range(FLOODING_CLIENTS)]
     for thread in threads:
         thread.start()
     try:
@@ -160,12 +161,16 @@ def gets_through(c, *words, stdin=b''):
 
 
 def a_native_put_passes_a_flood_of_writes(c):
-    with flood(c, 'SET', 'flooded', LARGE_VALUE):
+    with flood(c, 'SET', LARGE_VALUE):
         gets_through(c, 'put', 'native', '-', stdin=LARGE_VALUE)
 
 
 def native_updates_and_watches_pass_a_flood_of_reads(c):
-    with flood(c, 'GET', 'flooded'):
+    with connect(c) as r:
+        for key in range(FLOODED_KEYS):
+            equal(r('SET', key, LARGE_VALUE), '+OK')
+
+    with flood(c, 'GET'):
         gets_through(c, 'append', 'native', 'v')
         gets_through(c, 'watch', 'set', '--key', '--initial', '--limit', '1', '--within', '15s', '-o', 'jsonl')
 
