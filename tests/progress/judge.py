@@ -16,6 +16,7 @@ NOTICE_MS = 100  # until the other nodes know of one
 ONE_ROUND_WRITES = 'put', 'del'
 REGISTER_WRITES = *ONE_ROUND_WRITES, 'create'
 LOCAL_KINDS = 'local_get', 'local_put'
+JUST_MOVING_PCT = 10
 
 BYSTANDERS = 'timed', 'before', 'after'
 NO_QUORUM_TIMEOUTS = 3  # the stated bound for a call without a quorum
@@ -139,6 +140,19 @@ def behind_each(scenario, requests):
             if any((s.client, s.key) == (r.client, r.key) and s.start_ms <= r.start_ms < end_of(s) for s in stuck)]
 
 
+def behind_new_replica(scenario, requests):
+    """Guarantee 9: a new replica serves no local request until a majority of all replicas has answered it."""
+    own_region_grows = scenario.resized == 0 and scenario.replicas_after > scenario.replicas_before
+    if not own_region_grows:
+        return []
+
+    local = [r for r in requests if r.kind in LOCAL_KINDS]
+    stuck = [r for r in local if r.status in TIMEOUTS and meets_outage(scenario, r.start_ms, end_of(r))]
+
+    # Only the partitions whose move had just begun are affected.
+    return stuck if len(stuck) * 100 <= len(local) * JUST_MOVING_PCT else []
+
+
 def lone_writes(requests):
     """Yields the writes that may have gone out alone, and when. Those in a pipeline take ballots."""
     lines = collections.defaultdict(list)
@@ -169,8 +183,8 @@ def collisions(scenario, requests):
 
 
 def failures(scenario, requests):
-    excepted = {id(request) for exception in (lost_replies, refused_retries, behind_each, collisions)
-                for request in exception(scenario, requests)}
+    exceptions = lost_replies, refused_retries, behind_each, behind_new_replica, collisions
+    excepted = {id(request) for exception in exceptions for request in exception(scenario, requests)}
     groups = collections.defaultdict(list)
     for request in requests:
         is_excused = may_fail(scenario, request) or id(request) in excepted

@@ -385,6 +385,7 @@ NAMED.update({
     'replicas_had_the_losers_of_a_collision': plain_seed(382625164),
     'slow_link_refuses_at_the_last_moment': plain_seed(58776539),
     'timed_calls_pass_waiting_transactions': of_seed(68),
+    'own_region_grows_as_the_other_is_cut_off': of_seed(967148805),
     'write_waits_behind_a_timed_one': of_seed(101),
     'eventual_write_outlasts_its_coordinator': regions_seed(210),
     'outcomes_outlast_a_backlog': of_seed(340153278)._replace(second_fault='none', requests=400),
