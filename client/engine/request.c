@@ -481,9 +481,6 @@ void request_route(struct request *r)
 	}
 	if (settle_map_needs(r))
 		return;
-	if (r->refused_before_map && request_checks_region_late(r))
-		return;
-
 	struct link *link = pick_link(r);
 	if (!link && r->last_round) {
 		request_set_error_of_reply(r);

@@ -145,7 +145,6 @@ struct request {
 	bool has_time;                         /* rid and t0 are set */
 	struct lane lane;                      /* held while rid is made from it */
 	bool maybe_applied;                    /* a write that was sent once without a definite answer */
-	bool refused_before_map;               /* for lack of a quorum, while the regions were unknown */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	bool timed_out_in_round;               /* some attempt to connect met only silence since then */
 	bool last_round;                       /* it ends with its last answer once every node was tried */

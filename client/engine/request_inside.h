@@ -60,9 +60,6 @@ void request_begin_round(struct request *r);
 
 /* request_reply.c */
 
-/** R is ready, and has `refused_before_map`. True if the map says that it may be local, so that it pauses or ends as after any such refusal. */
-bool request_checks_region_late(struct request *r);
-
 /** Ends or retries R, which is in no list, as its reply says. */
 void request_take_answer(struct request *r);
 
