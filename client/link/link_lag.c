@@ -28,18 +28,24 @@ static usec_t work_us(const struct link *link)
 	return us;
 }
 
+/** True if OTHER has answered a PING since the comparison of LINK began, and may be compared with it. */
+static bool is_yardstick(const struct link *link, const struct link *other)
+{
+	/* It was measured on a full wire, and may lead to the same node. */
+	if (other->is_bypass)
+		return false;
+
+	return other != link && link_is_open(other) && !link_lags(other) &&
+	       other->distance.ponged_us >= link->compared_us;
+}
+
 /** What the quickest of the other nodes allows LINK; USEC_NEVER if none has answered its PING. */
 static usec_t others_allow_us(const struct link *link)
 {
 	usec_t least_us = USEC_NEVER;
 	for (uint32_t i = 0; i < link->set->count; i++) {
 		const struct link *other = link->set->all[i];
-		if (other == link || !link_is_open(other) || link_lags(other) ||
-		    other->distance.ponged_us < link->compared_us)
-			continue;
-
-		/* It was measured on a full wire, and may lead to the same node. */
-		if (other->is_bypass)
+		if (!is_yardstick(link, other))
 			continue;
 
 		/* Its PING has waited in a queue, which may be that of a wire that all nodes share. */
@@ -83,12 +89,32 @@ static bool is_behind_others(const struct link *link, usec_t now_us)
 	return now_us >= link->compared_us + link->excused_us + allowed_us;
 }
 
+/**
+ * True if a response on LINK fills a wire that all nodes share. A connection that was opened meanwhile has seen no faster PING, so its
+ * queue looks like distance. But no node is farther away than the node of LINK and the span together.
+ */
+static bool fills_shared_wire(const struct link *link)
+{
+	usec_t farthest_us = link->distance.fastest_us + link->set->span_us + FAR_US;
+	for (uint32_t i = 0; i < link->set->count; i++) {
+		const struct link *other = link->set->all[i];
+		if (is_yardstick(link, other) && other->distance.pong_took_us <= farthest_us)
+			return false;
+	}
+	return link->bytes_moved_us > link->compared_us;
+}
+
 static void release_requests(struct link *link)
 {
+	/* The others can get past that response, but a copy of it would be no faster. */
+	bool keeps_arriving = fills_shared_wire(link);
+
 	for (struct ilink *l = ilist_first(&link->in_flight), *next; l; l = next) {
 		next = ilist_next(&link->in_flight, l);
-		link->set->events->lags(try_in_flight(l));
+		if (!keeps_arriving || link_arrived_pct(link, try_in_flight(l)) == 0)
+			link->set->events->lags(try_in_flight(l));
 	}
+
 	for (const struct ilist *lane = link->queue.lanes; lane < link->queue.lanes + SEND_LANES; lane++) {
 		for (struct ilink *l = ilist_first(lane), *next; l; l = next) {
 			next = ilist_next(lane, l);
