@@ -131,6 +131,7 @@ struct request {
 	struct link *at;          /* while QUEUED or SENT */
 	struct request *hedge;    /* the copy of this read that is in flight, see hedge.h */
 	bool hedged;              /* there was one, or this is one */
+	bool known_large;         /* a sample has shown that a copy of this batch would gain no time */
 	struct request *question; /* for the outcome of this write, see refused_retry.h */
 	bool internal;            /* the engine's own, not submitted */
 	usec_t attempt_end_us;    /* while QUEUED or SENT */

@@ -470,13 +470,10 @@ static void usual_time_passed(struct request *r)
 {
 	r->late_us = USEC_NEVER;
 
-	/* A copy of a value that is arriving helps only if another node is faster, which request_lags hears of. */
-	bool is_arriving = r->phase == REQUEST_SENT && link_arrived_pct(r->at, &r->on_link) > 0;
-
 	if (roll_call_applies(r))
 		roll_call_start(r);
-	else if (!r->hedged && !is_arriving)
-		hedge_start(r);
+	else
+		hedge_if_useful(r);
 }
 
 /** R is on a link, and has time left. It looks again by CHECK_US. */

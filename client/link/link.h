@@ -306,6 +306,9 @@ static inline usec_t link_wire_moved_us(const struct link *link)
 /** How much of the response to T, which was sent, has arrived; 0 only if nothing has. */
 uint32_t link_arrived_pct(const struct link *link, const struct link_try *t);
 
+/** The whole size of the large response to a batch or a transaction that is arriving; 0 if none is. */
+size_t link_arriving_batch_size(const struct link *link);
+
 /** Asks the kernel whether one is leaving now, which an older node does not report. */
 bool link_check_upload(struct link *link, usec_t now_us);
 

@@ -91,6 +91,15 @@ uint32_t link_arrived_pct(const struct link *link, const struct link_try *t)
 	return (uint32_t)MAX(100 * link->incoming_size / reply_body_size(link->incoming), (size_t)1);
 }
 
+size_t link_arriving_batch_size(const struct link *link)
+{
+	if (!link->incoming || link->incoming->header.opcode != OP_TXN)
+		return 0;
+
+	size_t size = reply_body_size(link->incoming);
+	return size >= LINK_TRANSFER_SIZE_MIN ? size : 0;
+}
+
 static void link_take_push(struct link *link, const struct msg *m)
 {
 	/* A frame of this client is still arriving (server/link/flow.h). */

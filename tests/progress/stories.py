@@ -25,6 +25,13 @@ BATCH_BESIDE_BURST = Program(rtt_ms=30, client_mbit=5, shards=(8, 8, 8), jobs=(
 LARGE_GET = Job(filled=1, size=4_000_000, level='strong', start_ms=200, timeout_ms=15_000)
 SMALL_PUTS = BURST._replace(width=2000, timeout_ms=0)
 SMALL_GETS = BURST._replace(mix='get', width=1000, keys=100, filled=100, size=2000, timeout_ms=0)
+BATCHES = Job(form='batch', width=170, threads=13, keys=438, filled=438, size=1703, level='strong', start_ms=100)
+LARGE_BATCH = BATCHES._replace(threads=1, size=5000)
+
+
+def in_zones(*jobs, **network):
+    """The client prefers the first node."""
+    return Program(zoned=1, shards=(2, 4, 2), jobs=jobs, **network)
 
 
 def on_slow_link(*jobs):
@@ -88,6 +95,22 @@ STORIES = [
     ('a_strong_batch_crosses_a_slow_link_once', 900, Program(client_mbit=10, jobs=(
         Job(form='batch', width=100, rounds=3, pause_ms=500, keys=100, filled=100, size=9000, level='strong',
             timeout_ms=1400),))),
+
+    ('batches_that_wait_for_each_other_cross_a_slow_link_once', 1100, in_zones(
+        BATCHES._replace(mix='get,get,get,put', threads=17), client_mbit=41)),
+
+    ('so_do_batches_to_several_nodes', 1200, Program(
+        client_mbit=41, shards=(2, 4, 2), jobs=(BATCHES._replace(rounds=3, timeout_ms=1500),))),
+
+    ('batches_that_wait_for_each_other_leave_a_node_whose_own_link_is_slow', 200, in_zones(
+        BATCHES, events=(Fault('narrow', 0, 50, FOR_EVER_MS),))),
+
+    *((f'a_batch_of_small_values_passes_a_large_batch_that_began_{later_ms}_ms_before', 400, in_zones(
+        BATCHES._replace(threads=1, size=10, start_ms=100 + later_ms), LARGE_BATCH, client_mbit=5))
+      for later_ms in (30, 100, 160, 800)),
+
+    ('a_large_batch_crosses_a_slow_link_once_while_other_nodes_are_dialled', 1600,
+     in_zones(LARGE_BATCH, client_mbit=5)),
 
     ('a_restarted_node_reads_its_own_copies_beside_two_dead_nodes', 5, TWO_OF_FIVE_DOWN._replace(
         jobs=(Job(rounds=100, keys=100, filled=100, in_order=1, level='eventual', start_ms=12_000),))),
