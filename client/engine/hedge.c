@@ -83,11 +83,20 @@ static struct request *new_copy(struct request *r, void (*done)(struct request *
 	return copy;
 }
 
-/** The same with a healthy node, and paid for. NULL also if there is no such node, or no budget. */
+/** The copy of such a batch costs less than the gets that follow if it fails. */
+static bool is_batch_at_lagging_node(const struct request *r)
+{
+	return r->msg.opcode == OP_TXN && link_lags(r->at);
+}
+
+/** A copy of R with a healthy node, and paid for. NULL also if there is no such node, or no budget. */
 static struct request *new_first_copy(struct request *r, void (*done)(struct request *copy))
 {
 	struct engine *e = r->engine;
-	struct request *copy = retry_budget_allows(&e->hedge_budget) ? new_copy(r, done) : NULL;
+	if (!retry_budget_allows(&e->hedge_budget) && !is_batch_at_lagging_node(r))
+		return NULL;
+
+	struct request *copy = new_copy(r, done);
 	if (!copy)
 		return NULL;
 

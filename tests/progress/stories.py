@@ -99,11 +99,17 @@ STORIES = [
     ('batches_that_wait_for_each_other_cross_a_slow_link_once', 1100, in_zones(
         BATCHES._replace(mix='get,get,get,put', threads=17), client_mbit=41)),
 
-    ('so_do_batches_to_several_nodes', 1200, Program(
+    ('so_do_later_rounds_of_them', 1000, in_zones(BATCHES._replace(rounds=3), client_mbit=41)),
+
+    ('so_do_batches_to_several_nodes', 1400, Program(
         client_mbit=41, shards=(2, 4, 2), jobs=(BATCHES._replace(rounds=3, timeout_ms=1500),))),
 
     ('batches_that_wait_for_each_other_leave_a_node_whose_own_link_is_slow', 200, in_zones(
         BATCHES, events=(Fault('narrow', 0, 50, FOR_EVER_MS),))),
+
+    ('no_batch_stays_behind_the_backlog_of_such_a_node', 2500, Program(
+        seed=2, zoned=1, shards=(2, 4, 2), client_mbit=100, events=(Fault('narrow', 0, 120, FOR_EVER_MS),),
+        jobs=(BATCHES._replace(threads=36, rounds=2, timeout_ms=5000),))),
 
     *((f'a_batch_of_small_values_passes_a_large_batch_that_began_{later_ms}_ms_before', 400, in_zones(
         BATCHES._replace(threads=1, size=10, start_ms=100 + later_ms), LARGE_BATCH, client_mbit=5))
