@@ -118,6 +118,12 @@ STORIES = [
     ('a_large_batch_crosses_a_slow_link_once_while_other_nodes_are_dialled', 1600,
      in_zones(LARGE_BATCH, client_mbit=5)),
 
+    # The restarted replica holds each of them weakly, so each needs a ballot, and 23 share a key.
+    ('eventual_puts_of_a_key_do_not_preempt_each_other_after_a_restart', 4000, Program(
+        nodes=5, shards=(1,) * 5, rtt_ms=150, events=(Fault('kill', 4, 661, FOR_EVER_MS), Fault('kill', 3, 1087, 1445)),
+        jobs=(Job('put', 'async', width=1286, threads=3, start_ms=522, keys=167, size=45, level='eventual',
+                  acks='majority', timeout_ms=10_000),))),
+
     ('a_restarted_node_reads_its_own_copies_beside_two_dead_nodes', 5, TWO_OF_FIVE_DOWN._replace(
         jobs=(Job(rounds=100, keys=100, filled=100, in_order=1, level='eventual', start_ms=12_000),))),
 

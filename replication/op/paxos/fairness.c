@@ -68,10 +68,7 @@ bool fairness_read_yields(struct node_core *core, const struct op *op)
 {
 	KV_ASSERT(op->opcode == OP_GET);
 	usec_t hold_us = READ_HOLD_SPANS * distance_span_us(core);
-
-	/* With regions, up to seven replicas finish the same rescued write or clean up after the same deletion. */
-	bool is_exempt = op_is_internal(op) && core->map->desc.region_count == 0;
-	if (hold_us == 0 || is_exempt)
+	if (hold_us == 0)
 		return false;
 	if (turn_holds_reads(core, op))
 		return true;
