@@ -511,6 +511,8 @@ static void update_done(struct node_core *core, struct op *op)
 {
 	if (row_majority(&op->row, op->paxos.next_holders))
 		turn_keep(op, op->paxos.next);
+	fairness_note_success(core, op);
+
 	if (op->any.lands) {
 		op_land_accepted(core, op);
 		return;

@@ -11,6 +11,7 @@
 #include "replication/core/room.h"
 #include "replication/op/local.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/fate.h"
 #include "replication/op/paxos/large_value.h"
 #include "replication/op/paxos/op_land.h"
@@ -317,6 +318,8 @@ void update_answer_read(struct node_core *core, struct op *op)
 		update_again(core, op);
 		return;
 	}
+
+	fairness_note_success(core, op);
 	if (op_meets_lock(core, op))
 		return;
 	op_answer_record(core, op, sight == SIGHT_VISIBLE);

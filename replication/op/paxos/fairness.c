@@ -77,6 +77,13 @@ bool fairness_read_yields(struct node_core *core, const struct op *op)
 	return false;
 }
 
+void fairness_note_success(struct node_core *core, const struct op *op)
+{
+	/* The reads of clients may come without end, and writes need the pause between their ballots. */
+	if (op_is_internal(op) && turn_holds_reads(core, op))
+		turn_hold_reads(core, op, /* us= */ 0);
+}
+
 bool fairness_rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
 			      uint32_t rounds)
 {

@@ -37,6 +37,9 @@ usec_t fairness_yield_us(const struct node_core *core, struct op *op);
 /** Before the read OP prepares: true if it is to read again instead. */
 MUST_USE bool fairness_read_yields(struct node_core *core, const struct op *op);
 
+/** The ballot of OP has served its purpose. If the node ran it for itself, the next read need not wait. */
+void fairness_note_success(struct node_core *core, const struct op *op);
+
 /**
  * True if this replica has just seen another node write KEY, and COORDINATOR would finish a request of ROUNDS rounds as soon as
  * this node, including the way there and back. Then there is nothing to gain by meeting the rival first.
