@@ -150,8 +150,11 @@ size_t shared_gets_try(struct kv_client *client, const struct kv_options *option
 	reply_unref(r->reply);
 	note_outcome(client, 2 * left <= count);
 
-	/* The default timeout is no promise of a time (progress.h). */
-	uint32_t spent_ms = (uint32_t)MIN((clock_mono_us() - began_us) / USEC_PER_MSEC, (usec_t)timeout_ms - 1);
+	/* The default timeout is no promise of a time, and large values restart a timeout with `wait_transfers` (progress.h). */
+	usec_t timeout_us = timeout_ms * USEC_PER_MSEC;
+	usec_t since_us =
+		config->wait_transfers ? MAX(began_us + timeout_us, r->deadline_us) - timeout_us : began_us;
+	uint32_t spent_ms = (uint32_t)MIN((clock_mono_us() - since_us) / USEC_PER_MSEC, (usec_t)timeout_ms - 1);
 	for (size_t i = 0; has_timeout && i < left; i++)
 		calls[i]->request.timeout_ms = timeout_ms - spent_ms;
 	return left;

@@ -93,7 +93,8 @@ static bool is_batch_at_lagging_node(const struct request *r)
 static struct request *new_first_copy(struct request *r, void (*done)(struct request *copy))
 {
 	struct engine *e = r->engine;
-	if (!retry_budget_allows(&e->hedge_budget) && !is_batch_at_lagging_node(r))
+	bool has_budget = retry_budget_allows(&e->hedge_budget);
+	if (!has_budget && !is_batch_at_lagging_node(r))
 		return NULL;
 
 	struct request *copy = new_copy(r, done);
@@ -106,7 +107,10 @@ static struct request *new_first_copy(struct request *r, void (*done)(struct req
 		return NULL;
 	}
 
-	retry_budget_failed(&e->hedge_budget);
+	/* A debt would keep other requests from leaving that node. */
+	if (has_budget)
+		retry_budget_failed(&e->hedge_budget);
+
 	report_count(&e->links.counters.hedges, 1);
 	return copy;
 }
