@@ -120,7 +120,8 @@ STORIES = [
 
     # The restarted replica holds each of them weakly, so each needs a ballot, and 23 share a key.
     ('eventual_puts_of_a_key_do_not_preempt_each_other_after_a_restart', 4000, Program(
-        nodes=5, shards=(1,) * 5, rtt_ms=150, events=(Fault('kill', 4, 661, FOR_EVER_MS), Fault('kill', 3, 1087, 1445)),
+        nodes=5, shards=(1,) * 5, rtt_ms=150,
+        events=(Fault('kill', 4, 661, FOR_EVER_MS), Fault('kill', 3, 1087, 1445)),
         jobs=(Job('put', 'async', width=1286, threads=3, start_ms=522, keys=167, size=45, level='eventual',
                   acks='majority', timeout_ms=10_000),))),
 
