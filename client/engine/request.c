@@ -481,6 +481,9 @@ void request_route(struct request *r)
 	}
 	if (settle_map_needs(r))
 		return;
+	if (r->refused_before_map_us != 0 && request_checks_region_late(r))
+		return;
+
 	struct link *link = pick_link(r);
 	if (!link && r->last_round) {
 		request_set_error_of_reply(r);

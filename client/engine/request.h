@@ -141,18 +141,19 @@ struct request {
 	bool expired_in_line; /* its time was up when its turn came */
 	uint32_t stretch_ms;  /* what the distance of the nodes has added to a default timeout so far */
 	usec_t no_quorum_us; /* when a node refused it for lack of a quorum across regions, or in its own; 0: none did */
-	usec_t unready_us;                     /* when it first found a node not ready; 0: never */
-	usec_t roll_call_us;                   /* when its last roll call began; 0: it had none */
-	bool has_time;                         /* rid and t0 are set */
-	struct lane lane;                      /* held while rid is made from it */
-	bool maybe_applied;                    /* a write that was sent once without a definite answer */
-	bool answered_in_round;                /* some node answered since `tried` was last cleared */
-	bool timed_out_in_round;               /* some attempt to connect met only silence since then */
-	bool last_round;                       /* it ends with its last answer once every node was tried */
-	uint32_t tries;                        /* answered attempts and rounds without a connection */
-	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
-	uint32_t contentions;                  /* answers that others were quicker */
-	uint32_t detours;                      /* nodes passed by, because they start, stop or lag */
+	usec_t refused_before_map_us; /* of such a refusal while the regions were unknown; 0: none is open */
+	usec_t unready_us;            /* when it first found a node not ready; 0: never */
+	usec_t roll_call_us;          /* when its last roll call began; 0: it had none */
+	bool has_time;                /* rid and t0 are set */
+	struct lane lane;             /* held while rid is made from it */
+	bool maybe_applied;           /* a write that was sent once without a definite answer */
+	bool answered_in_round;       /* some node answered since `tried` was last cleared */
+	bool timed_out_in_round;      /* some attempt to connect met only silence since then */
+	bool last_round;              /* it ends with its last answer once every node was tried */
+	uint32_t tries;               /* answered attempts and rounds without a connection */
+	uint32_t refused_count;       /* of sent_count: the tries that a node refused */
+	uint32_t contentions;         /* answers that others were quicker */
+	uint32_t detours;             /* nodes passed by, because they start, stop or lag */
 	uint64_t tried[(LINKS_MAX + 63) / 64]; /* a link's number a bit: not again in this round */
 };
 

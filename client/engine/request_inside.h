@@ -60,6 +60,9 @@ void request_begin_round(struct request *r);
 
 /* request_reply.c */
 
+/** R is ready, and has `refused_before_map_us`. True if it now pauses or ends, as after a refusal that comes later than the map. */
+bool request_checks_region_late(struct request *r);
+
 /** Ends or retries R, which is in no list, as its reply says. */
 void request_take_answer(struct request *r);
 

@@ -142,21 +142,41 @@ static uint32_t check_other_regions(struct request *r, const struct link *from, 
  * The region of R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only to those that
  * respond first (pick.c). Returns how long that takes.
  */
-static uint32_t check_own_region(struct request *r, const struct link *from, const struct answer *a)
+static uint32_t reach_own_region(struct request *r, const struct link *from, usec_t refused_us)
 {
 	const struct engine *e = r->engine;
-	if (a->status != KV_UNAVAILABLE)
-		return 0;
 
 	/* If R is not local after all, another region may serve it. */
 	bool stays = locality_binds(r);
-	r->no_quorum_us = link_heard_us(from);
+	r->no_quorum_us = refused_us;
 	for (uint32_t i = 0; i < e->links.count; i++) {
 		struct link *link = e->links.all[i];
 		if (link != from && !link->aside && !(stays && locality_is_remote(&e->locality, link)))
 			link_reach(link, clock_mono_us());
 	}
 	return stays ? 0 : (uint32_t)(e->links.span_us / USEC_PER_MSEC);
+}
+
+static uint32_t check_own_region(struct request *r, const struct link *from, const struct answer *a)
+{
+	return a->status == KV_UNAVAILABLE ? reach_own_region(r, from, link_heard_us(from)) : 0;
+}
+
+bool request_checks_region_late(struct request *r)
+{
+	usec_t refused_us = r->refused_before_map_us;
+	KV_ASSERT(refused_us != 0);
+
+	/* It may not be local, and then the next node serves it at once. Only one that is silent makes the pause worthwhile. */
+	if (clock_mono_us() < refused_us + r->engine->config.connect_timeout_ms * USEC_PER_MSEC)
+		return false;
+
+	r->refused_before_map_us = 0;
+	if (!locality_may_bind(r))
+		return false;
+
+	request_back_off(r, reach_own_region(r, /* from= */ NULL, refused_us));
+	return true;
 }
 
 /** A node outside a cluster waits for an operator. Any other that is not ready has just started, or is about to hear some news. */
@@ -308,6 +328,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 		return;
 	}
 
+	r->refused_before_map_us = a->status == KV_UNAVAILABLE && !e->route.map ? link_heard_us(from) : 0;
 	uint32_t check_ms = locality_may_bind(r) ? check_own_region(r, from, a) : check_other_regions(r, from, a);
 	request_back_off(r, MAX(a->retry_after_ms, check_ms));
 }
