@@ -192,6 +192,26 @@ static bool may_leave_value(const struct check_kept *k, const struct check_kept_
 	return write->value == (link ? link->piece : s->content);
 }
 
+/*
+ * An eventual read can see the attempt of an increment that a later ballot cancels. Its sum is then in no response, and may equal that of
+ * the earlier increment SOURCE. True if S has a version that is newer than LOST, and an increment was running that can have made it.
+ */
+static bool may_see_cancelled_sum(const struct history *h, const struct check_kept_sight *s,
+				  const struct history_op *source, const struct history_op *lost)
+{
+	if (!is_eventual_read(s) || !source || source->kind != HISTORY_ADD)
+		return false;
+	if (!stamp_less(lost->version, s->op->version))
+		return false;
+
+	for (const struct history_op *op = h->ops; op < h->ops + h->count; op++) {
+		bool was_running = op->invoke < s->op->complete && op->complete > lost->invoke;
+		if (op->kind == HISTORY_ADD && op->key == s->key && was_running)
+			return true;
+	}
+	return false;
+}
+
 static bool report(const struct check_kept_sight *s, const struct history_op *source, const struct history_op *lost,
 		   struct verdict *v)
 {
@@ -233,7 +253,7 @@ static bool check_sight(const struct check_kept *k, const struct check_kept_sigh
 			lost = missed;
 		}
 	}
-	return !lost || report(s, source, lost, v);
+	return !lost || may_see_cancelled_sum(k->h, s, source, lost) || report(s, source, lost, v);
 }
 
 /* --- observations --- */

@@ -169,6 +169,16 @@ static void a_read_with_replies_may_miss_other_writes(void **state)
 	OVERLAP_GOOD("1-2 eventual put v1 acks=majority doubt ver=10\n3-4 get replies=all");
 }
 
+#define OVERWRITTEN_SUM "1-2 add 1 res=1 ver=10\n3-4 eventual delete acks=all ver=20\n"
+
+static void a_read_with_replies_may_see_a_cancelled_sum(void **state)
+{
+	OVERLAP_GOOD(OVERWRITTEN_SUM "5-9 add 1 res=2 ver=50\n6-7 get n1 replies=majority ver=30");
+	OVERLAP_BAD(OVERWRITTEN_SUM "5-9 add 1 res=2 ver=50\n6-7 get n1 replies=majority ver=10");
+	OVERLAP_BAD(OVERWRITTEN_SUM "6-7 get n1 replies=majority ver=30");
+	OVERLAP_BAD(OVERWRITTEN_SUM "6-7 get n1 replies=majority ver=30\n8-9 add 1 res=2 ver=50");
+}
+
 #define LOCAL "1-2 eventual put v1 acks=local region=1 ver=10"
 
 static void a_local_read_reflects_its_region_and_each(void **state)
@@ -197,6 +207,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_read_with_replies_reflects_the_writes_that_it_overlaps),
 		cmocka_unit_test(a_read_with_replies_may_miss_other_writes),
+		cmocka_unit_test(a_read_with_replies_may_see_a_cancelled_sum),
 		cmocka_unit_test(a_local_read_reflects_its_region_and_each),
 		cmocka_unit_test(a_local_quorum_need_not_meet_any_other),
 		cmocka_unit_test(a_read_does_not_erase_a_write),
