@@ -114,10 +114,24 @@ void request_note_opened(struct request *r, const struct link *link)
 	request_note_progress(r, PROGRESS_LOGIN, clock_mono_us());
 }
 
-/** True if R has a try left for another node. */
+static bool is_last_try(const struct request *r) { return r->tries + 1 >= r->tries_max; }
+
+/** True if R can pass by its node without using up a try. */
+static bool may_detour(const struct request *r)
+{
+	return link_lags(r->at) && r->tries_max > 1 && r->detours < DETOURS_MAX;
+}
+
+/** True if R has a try or a detour left for another node. */
 static bool may_move(const struct request *r)
 {
-	return !r->at || (r->tries + 1 < r->tries_max && (r->phase != REQUEST_SENT || retry_unanswered(r->safety)));
+	if (!r->at)
+		return true;
+
+	if (r->phase == REQUEST_SENT && !retry_unanswered(r->safety))
+		return false;
+
+	return !is_last_try(r) || may_detour(r);
 }
 
 /** True if R gets more time while the cluster has its quorums. */
@@ -248,17 +262,31 @@ static bool is_at_sound_node(const struct request *r)
 	return link_is_sound(r->at, since_us) && link_quorum_us(r->at) >= since_us;
 }
 
+/** The node that R would go to next. Its last try may be at a lagging node only because the others have refused it, which is long ago now. */
+static const struct link *pick_at_deadline(const struct request *r)
+{
+	struct request retry = *r;
+	if (is_last_try(r))
+		request_begin_round(&retry);
+
+	return pick_other(&retry);
+}
+
 /** The time of R is up. True if it gets more, and has left for a node that would do better. */
 static bool outlast_deadline(struct request *r, usec_t now_us)
 {
 	usec_t since_us = reports_count_from_us(r);
-	const struct link *other = r->at && may_move(r) && !is_at_sound_node(r) ? pick_other(r) : NULL;
+	const struct link *other = r->at && may_move(r) && !is_at_sound_node(r) ? pick_at_deadline(r) : NULL;
 
 	request_follow_quorum(r);
 	if (now_us >= r->deadline_us || !other || !link_is_sound(other, since_us))
 		return false;
 
-	r->tries += r->phase == REQUEST_SENT;
+	if (is_last_try(r))
+		r->detours++;
+	else
+		r->tries += r->phase == REQUEST_SENT;
+
 	leave_node(r);
 	return true;
 }
@@ -329,7 +357,7 @@ usec_t request_share_end_us(const struct request *r, usec_t now_us)
 {
 	bool has_others = r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
 	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
-	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
+	if (!has_others || is_last_try(r) || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
 		return r->deadline_us;
 	return now_us + left_us * SHARE_FIFTHS / 5;
 }

@@ -391,6 +391,7 @@ NAMED.update({
     'outcomes_outlast_a_backlog': of_seed(340153278)._replace(second_fault='none', requests=400),
     'stop_between_distant_nodes': of_seed(340153132),
     'outcomes_lose_their_quorum': of_seed(340153278),
+    'last_try_meets_a_silent_node': of_seed(836786220),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.
