@@ -83,6 +83,9 @@ static struct request *new_copy(struct request *r, void (*done)(struct request *
 	return copy;
 }
 
+/** When to look again for a node that can take a copy of R. The pauses double, so a long outage costs little. */
+static usec_t next_chance_us(const struct request *r) { return 2 * clock_mono_us() - r->began_us; }
+
 /** The copy of such a batch costs less than the gets that follow if it fails. */
 static bool is_batch_at_lagging_node(const struct request *r)
 {
@@ -103,6 +106,10 @@ static struct request *new_first_copy(struct request *r, void (*done)(struct req
 
 	copy->prefer = pick_hedge(copy);
 	if (!copy->prefer) {
+		/* A full window can hold it back for all of its timeout, and another node may return before that. */
+		if (r->phase == REQUEST_QUEUED && e->links.count > 1)
+			r->late_us = next_chance_us(r);
+
 		free_copy(copy);
 		return NULL;
 	}
@@ -123,11 +130,29 @@ static void send_copy(struct request *r, struct request *copy)
 
 /* ---- The whole read ---- */
 
+static void allow_another_copy(struct request *read)
+{
+	read->hedged = false;
+
+	/* Between two tries it has no node, and the next try has its own time for a copy. */
+	if (!read->at)
+		return;
+
+	request_wait_for_node(read, clock_mono_us(), read->attempt_end_us);
+	read->late_us = MAX(read->late_us, next_chance_us(read));
+}
+
 static void on_whole_done(struct request *copy)
 {
+	struct request *waiting = hedge_of(copy)->read;
+	bool node_starts_or_stops = copy->error.status == KV_NOT_READY || copy->error.status == KV_CLOSED;
+
 	struct request *read = read_served_by(copy);
 	if (read)
 		request_adopt(read, copy);
+	else if (waiting && node_starts_or_stops)
+		allow_another_copy(waiting);
+
 	free_copy(copy);
 }
 

@@ -118,6 +118,12 @@ STORIES = [
     ('a_large_batch_crosses_a_slow_link_once_while_other_nodes_are_dialled', 1600,
      in_zones(LARGE_BATCH, client_mbit=5)),
 
+    # Writes for a shard that hangs fill the window of the only node.
+    ('a_queued_get_is_hedged_once_another_node_has_returned', 2000, Program(zoned=1, shards=(2, 2, 2), events=(
+        Fault('shard', 0, 0, 9000), Fault('kill', 1, 50, 600), Fault('kill', 2, 50, 600)), jobs=(
+            Job(filled=1, level='eventual', start_ms=200, timeout_ms=8000),
+            Job('put', threads=40, keys=40, size=100_000, level='strong', start_ms=60, timeout_ms=8000)))),
+
     # The restarted replica holds each of them weakly, so each needs a ballot, and 23 share a key.
     ('eventual_puts_of_a_key_do_not_preempt_each_other_after_a_restart', 4000, Program(
         nodes=5, shards=(1,) * 5, rtt_ms=150,
