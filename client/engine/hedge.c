@@ -130,29 +130,11 @@ static void send_copy(struct request *r, struct request *copy)
 
 /* ---- The whole read ---- */
 
-static void allow_another_copy(struct request *read)
-{
-	read->hedged = false;
-
-	/* Between two tries it has no node, and the next try has its own time for a copy. */
-	if (!read->at)
-		return;
-
-	request_wait_for_node(read, clock_mono_us(), read->attempt_end_us);
-	read->late_us = MAX(read->late_us, next_chance_us(read));
-}
-
 static void on_whole_done(struct request *copy)
 {
-	struct request *waiting = hedge_of(copy)->read;
-	bool node_starts_or_stops = copy->error.status == KV_NOT_READY || copy->error.status == KV_CLOSED;
-
 	struct request *read = read_served_by(copy);
 	if (read)
 		request_adopt(read, copy);
-	else if (waiting && node_starts_or_stops)
-		allow_another_copy(waiting);
-
 	free_copy(copy);
 }
 

@@ -5,7 +5,7 @@
  *
  * A read is hedged once at most, after `hedge_ms` or the link's usual latency, whichever is longer. A budget keeps copies to a
  * tenth of all requests, after a burst of one window, so that they cannot feed an overload. A batch can always leave a node that lags.
- * A copy that fails is ignored, and one that meets a node that starts or stops does not count. Writes are never hedged.
+ * A copy that fails is ignored. Writes are never hedged.
  *
  * A batch that waits behind the response to another batch may be just as large. Copies of 13 batches of 300 KB would only double the
  * bytes on a slow link. So a sixteenth of its keys are read first, and the whole copy follows if that sample is small, or
