@@ -138,17 +138,13 @@ static uint32_t check_other_regions(struct request *r, const struct link *from, 
 	return (uint32_t)(longest_us / USEC_PER_MSEC);
 }
 
-/*
- * The region of R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only to those that
- * respond first (pick.c). Returns how long that takes.
- */
-static uint32_t reach_own_region(struct request *r, const struct link *from, usec_t refused_us)
+/** Pings or dials the nodes that could serve R, apart from FROM, which may be NULL. Returns how long their responses take. */
+static uint32_t reach_other_nodes(const struct request *r, const struct link *from)
 {
 	const struct engine *e = r->engine;
 
 	/* If R is not local after all, another region may serve it. */
 	bool stays = locality_binds(r);
-	r->no_quorum_us = refused_us;
 	for (uint32_t i = 0; i < e->links.count; i++) {
 		struct link *link = e->links.all[i];
 		if (link != from && !link->aside && !(stays && locality_is_remote(&e->locality, link)))
@@ -157,25 +153,35 @@ static uint32_t reach_own_region(struct request *r, const struct link *from, use
 	return stays ? 0 : (uint32_t)(e->links.span_us / USEC_PER_MSEC);
 }
 
+/*
+ * The region of R has no majority, so some of its nodes are probably silent. R would wait for them in vain, and goes only to those that
+ * respond first (pick.c). Returns how long that takes.
+ */
 static uint32_t check_own_region(struct request *r, const struct link *from, const struct answer *a)
 {
-	return a->status == KV_UNAVAILABLE ? reach_own_region(r, from, link_heard_us(from)) : 0;
+	if (a->status != KV_UNAVAILABLE)
+		return 0;
+
+	r->no_quorum_us = link_heard_us(from);
+	return reach_other_nodes(r, from);
 }
 
 bool request_checks_region_late(struct request *r)
 {
 	usec_t refused_us = r->refused_before_map_us;
 	KV_ASSERT(refused_us != 0);
+	if (!locality_may_bind(r))
+		return false;
+
+	uint32_t check_ms = reach_other_nodes(r, /* from= */ NULL);
 
 	/* It may not be local, and then the next node serves it at once. Only one that is silent makes the pause worthwhile. */
 	if (clock_mono_us() < refused_us + r->engine->config.connect_timeout_ms * USEC_PER_MSEC)
 		return false;
 
 	r->refused_before_map_us = 0;
-	if (!locality_may_bind(r))
-		return false;
-
-	request_back_off(r, reach_own_region(r, /* from= */ NULL, refused_us));
+	r->no_quorum_us = refused_us;
+	request_back_off(r, check_ms);
 	return true;
 }
 

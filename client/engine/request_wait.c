@@ -282,10 +282,12 @@ static bool outlast_deadline(struct request *r, usec_t now_us)
 	if (now_us >= r->deadline_us || !other || !link_is_sound(other, since_us))
 		return false;
 
-	if (is_last_try(r))
+	if (is_last_try(r)) {
 		r->detours++;
-	else
+		request_begin_round(r);
+	} else {
 		r->tries += r->phase == REQUEST_SENT;
+	}
 
 	leave_node(r);
 	return true;
