@@ -22,9 +22,10 @@ import accepted
 import differences
 import programs
 from traffic import Traffic
-from world import World, keep_logs, stay_on_this_processor
+from world import EndlessError, World, keep_logs, stay_on_this_processor
 
 CONFIRMATIONS = 4
+FEW_ROUNDS = 8  # of the longest timeout fit into a run
 FIRST_WITH_REGIONS = 0, 10, 0
 
 
@@ -55,7 +56,7 @@ def run_on(options, side, program):
         try:
             calls = differences.calls_in(world.run(traffic))
         except RuntimeError as error:
-            raise RuntimeError(f'on the {side} release, {error}') from None
+            raise type(error)(f'on the {side} release, {error}') from None
         finally:
             if options.keep:
                 keep_logs(home, options.keep / side)
@@ -72,7 +73,14 @@ def come_back(options, program, found):
 
 def find_differences(options, drawn):
     """Returns the program with its timeouts, and what the later release does worse."""
-    trial = run_on(options, 'earlier', drawn.with_timeouts(itertools.repeat(programs.TIMEOUT_MS_MAX)))
+    try:
+        trial = run_on(options, 'earlier', drawn.with_timeouts(itertools.repeat(programs.TIMEOUT_MS_MAX)))
+    except EndlessError:
+        # Each of its rounds may wait out the longest timeout, for a key that has lost its quorum.
+        if all(job.rounds <= FEW_ROUNDS for job in drawn.jobs):
+            raise
+        jobs = tuple(job._replace(rounds=min(job.rounds, FEW_ROUNDS)) for job in drawn.jobs)
+        return find_differences(options, drawn._replace(jobs=jobs))
 
     # Such a job sends nothing on the earlier release. On the later one it would compete with the other jobs.
     if unsupported := trial.unsupported_jobs():

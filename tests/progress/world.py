@@ -32,6 +32,10 @@ FLAP_TIME, FLAP_PERIOD = SECOND, 2 * SECOND
 SLOW_RATE = 1 / 8  # 1 Mbit/s
 
 
+class EndlessError(RuntimeError):
+    """A run has reached RUN_TIME_MAX."""
+
+
 def stay_on_this_processor():
     """Only one thread runs at a time, and handing over costs less on one processor."""
     with open('/proc/self/stat') as file:
@@ -185,7 +189,7 @@ class World:
     def run_until(self, what, happened):
         while not happened():
             if self.clock.now > START_TIME + RUN_TIME_MAX:
-                raise RuntimeError(f'waited in vain for {what}')
+                raise EndlessError(f'waited in vain for {what}')
             self.clock.step()
 
     def run(self, tap=None):
