@@ -82,10 +82,15 @@ const char *isolation_find(const struct node_core *core)
 	return setback_wait_ms(core) > 0 ? "the node's clock went back, and has not caught up yet" : NULL;
 }
 
-void isolation_fill_pong(const struct node_core *core, bool has_hung_shard, struct msg_result *pong)
+bool isolation_hears_all_quorums(const struct node_core *core)
 {
-	bool has_quorums = core->map && !core->disk.state.stalled && standing_leaves_all_quorums(core);
-	bool is_slow = core->disk.state.degraded || has_hung_shard;
+	return core->map && standing_leaves_all_quorums(core);
+}
+
+void isolation_fill_pong(const struct node_core *core, struct sibling_trouble siblings, struct msg_result *pong)
+{
+	bool has_quorums = isolation_hears_all_quorums(core) && !core->disk.state.stalled && !siblings.lacks_quorum;
+	bool is_slow = core->disk.state.degraded || siblings.hangs;
 	pong->try_other = !has_quorums || is_slow;
 	pong->busy = has_quorums && is_slow;
 }

@@ -37,10 +37,19 @@ bool isolation_bars_transaction(const struct node_core *core, struct request_id 
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
 uint32_t isolation_count(const struct node_core *core);
 
+/** True if CORE hears a quorum of every key at this moment. */
+bool isolation_hears_all_quorums(const struct node_core *core);
+
+/** What is wrong with any other shard of the node. Each has its own links, so this one would not notice. */
+struct sibling_trouble {
+	bool hangs;
+	bool lacks_quorum;
+};
+
 /**
  * Tells a client what to expect of a strong request that is late here. `try_other`: it may be better off at another node. `busy`: only
- * because this one writes slowly or HAS_HUNG_SHARD, for it does hear a quorum of every key.
+ * because this one writes slowly or a shard hangs, for it does hear a quorum of every key.
  */
-void isolation_fill_pong(const struct node_core *core, bool has_hung_shard, struct msg_result *pong);
+void isolation_fill_pong(const struct node_core *core, struct sibling_trouble siblings, struct msg_result *pong);
 
 #endif

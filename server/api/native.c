@@ -55,7 +55,7 @@ static void answer_ping(const struct shard *s, struct conn *c, const struct msg 
 {
 	struct msg pong = *ping;
 	pong.reply = true;
-	isolation_fill_pong(s->node.core, shard_any_hangs(s->server), &pong.result);
+	isolation_fill_pong(s->node.core, shard_sibling_trouble(s), &pong.result);
 	tell_time(s, &pong);
 	conn_send(c, &pong);
 }

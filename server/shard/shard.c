@@ -268,22 +268,29 @@ static void on_house(void *data)
 		s->has_many = true;
 		shard_memory_begin();
 	}
-	atomic_store_explicit(&s->beat_us, now_us, memory_order_relaxed);
+	if (isolation_hears_all_quorums(s->node.core))
+		atomic_store(&s->quorums_us, now_us);
+	atomic_store(&s->beat_us, now_us);
 	turn_window(s, now_us);
 	shard_sched_choose(&s->sched, now_us);
 	s->house_us = now_us + SHARD_PUBLISH_US;
 	loop_timer_set(&s->house, s->house_us);
 }
 
-bool shard_any_hangs(const struct server *server)
+struct sibling_trouble shard_sibling_trouble(const struct shard *s)
 {
+	struct sibling_trouble trouble = {0};
 	usec_t now_us = clock_mono_us();
-	for (uint32_t i = 0; i < server->shard_count; i++) {
-		if (now_us >
-		    atomic_load_explicit(&server->shards[i]->beat_us, memory_order_relaxed) + SHARD_HUNG_US)
-			return true;
+	for (uint32_t i = 0; i < s->server->shard_count; i++) {
+		if (i == s->index)
+			continue;
+
+		const struct shard *other = s->server->shards[i];
+		usec_t beat_us = atomic_load(&other->beat_us);
+		trouble.hangs |= now_us > beat_us + SHARD_HUNG_US;
+		trouble.lacks_quorum |= beat_us > atomic_load(&other->quorums_us) + SHARD_HUNG_US;
 	}
-	return false;
+	return trouble;
 }
 
 static void after_round(void *data)

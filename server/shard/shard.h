@@ -14,6 +14,7 @@
 #include <pthread.h>
 
 #include "replication/model/catalog.h"
+#include "replication/peers/isolation.h"
 #include "server/link/conn.h"
 #include "server/link/peer.h"
 #include "server/meter/hot_keys.h"
@@ -87,8 +88,9 @@ struct shard {
 	struct error hello_error; /* text of the HELLO being answered */
 	struct traces traces;     /* any thread, by its own calls */
 	bool draining;
-	_Atomic bool quiet;     /* draining, and nobody waits for an answer */
-	_Atomic usec_t beat_us; /* is set every SHARD_PUBLISH_US while the loop turns */
+	_Atomic bool quiet;        /* draining, and nobody waits for an answer */
+	_Atomic usec_t beat_us;    /* is set every SHARD_PUBLISH_US while the loop turns */
+	_Atomic usec_t quorums_us; /* the last of those times at which it heard a quorum of every key */
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
 	struct buf told[SHARD_TOLD_COUNT];
@@ -114,8 +116,8 @@ void shard_join(struct shard *s);
 /** The thread does not run; commit and reader threads have ended. NULL is allowed. */
 void shard_free(struct shard *s);
 
-/** Any thread: true if the loop of some shard has not turned for SHARD_HUNG_US. */
-bool shard_any_hangs(const struct server *server);
+/** Whether the loop of another shard has not turned for SHARD_HUNG_US, or has for so long lacked a quorum. */
+struct sibling_trouble shard_sibling_trouble(const struct shard *s);
 
 /** Any thread: charges a copy of SIZE bytes on its way between shards, if that is worth it. Returns the charge. */
 size_t shard_charge_crossing(struct shard *s, enum budget_use use, size_t size);

@@ -308,9 +308,25 @@ struct msg shard_lack_reply(const struct node_origin *origin, size_t size)
 				       .value_size = (uint32_t)MIN(size, (size_t)UINT32_MAX)}};
 }
 
+/** A transaction has keys on all shards, but its core has judged the quorums only by its own links. */
+static bool is_wrongly_busy(const struct shard *s, const struct msg *msg)
+{
+	if (msg->opcode != OP_TXN || !msg->result.busy || msg->result.status == KV_OVERLOADED)
+		return false;
+
+	return shard_sibling_trouble(s).lacks_quorum;
+}
+
 void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg)
 {
 	struct msg warning, replaced;
+	if (is_wrongly_busy(s, msg)) {
+		replaced = *msg;
+		replaced.result.busy = false;
+		shard_reply(s, origin, &replaced);
+		return;
+	}
+
 	struct untyped_text text;
 	bool has_result = opcode_body(msg->opcode, /* reply= */ true) == BODY_RESULT;
 	size_t size = has_result ? result_size(&msg->result) : 0;

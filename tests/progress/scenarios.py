@@ -392,6 +392,7 @@ NAMED.update({
     'stop_between_distant_nodes': of_seed(340153132),
     'outcomes_lose_their_quorum': of_seed(340153278),
     'last_try_meets_a_silent_node': of_seed(836786220),
+    'only_one_shard_lacks_its_quorums': of_seed(939278869),
 })
 
 # The coordinator of a key fails and returns while its queue is a second long.
