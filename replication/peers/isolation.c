@@ -84,12 +84,26 @@ const char *isolation_find(const struct node_core *core)
 
 bool isolation_hears_all_quorums(const struct node_core *core)
 {
-	return core->map && standing_leaves_all_quorums(core);
+	if (!core->map)
+		return false;
+
+	/* No key depends on its links. */
+	if (core->config.shard >= core->map->desc.partitions)
+		return true;
+
+	/* Disks do not count, because only a core that writes can tell a slow one from one that hangs. */
+	uint32_t silent = 0;
+	for (node_id node = 0; node < core->detector->peers_end; node++) {
+		if (core->detector->peers[node].known && standing_of(core, node) >= STANDING_HUNG)
+			silent++;
+	}
+	return 2 * silent < core->map->desc.replicas;
 }
 
 void isolation_fill_pong(const struct node_core *core, struct sibling_trouble siblings, struct msg_result *pong)
 {
-	bool has_quorums = isolation_hears_all_quorums(core) && !core->disk.state.stalled && !siblings.lacks_quorum;
+	bool has_quorums = core->map && !core->disk.state.stalled && standing_leaves_all_quorums(core) &&
+			   !siblings.lacks_quorum;
 	bool is_slow = core->disk.state.degraded || siblings.hangs;
 	pong->try_other = !has_quorums || is_slow;
 	pong->busy = has_quorums && is_slow;

@@ -37,7 +37,7 @@ bool isolation_bars_transaction(const struct node_core *core, struct request_id 
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
 uint32_t isolation_count(const struct node_core *core);
 
-/** True if CORE hears a quorum of every key at this moment. */
+/** True if the links of CORE lead to a quorum of each of its keys at this moment. */
 bool isolation_hears_all_quorums(const struct node_core *core);
 
 /** What is wrong with any other shard of the node. Each has its own links, so this one would not notice. */

@@ -269,7 +269,9 @@ static void on_house(void *data)
 		shard_memory_begin();
 	}
 	if (isolation_hears_all_quorums(s->node.core))
-		atomic_store(&s->quorums_us, now_us);
+		atomic_store(&s->cut_off_us, 0);
+	else if (atomic_load(&s->cut_off_us) == 0)
+		atomic_store(&s->cut_off_us, now_us);
 	atomic_store(&s->beat_us, now_us);
 	turn_window(s, now_us);
 	shard_sched_choose(&s->sched, now_us);
@@ -286,9 +288,9 @@ struct sibling_trouble shard_sibling_trouble(const struct shard *s)
 			continue;
 
 		const struct shard *other = s->server->shards[i];
-		usec_t beat_us = atomic_load(&other->beat_us);
+		usec_t beat_us = atomic_load(&other->beat_us), cut_off_us = atomic_load(&other->cut_off_us);
 		trouble.hangs |= now_us > beat_us + SHARD_HUNG_US;
-		trouble.lacks_quorum |= beat_us > atomic_load(&other->quorums_us) + SHARD_HUNG_US;
+		trouble.lacks_quorum |= cut_off_us != 0 && beat_us >= cut_off_us + SHARD_HUNG_US;
 	}
 	return trouble;
 }

@@ -90,7 +90,7 @@ struct shard {
 	bool draining;
 	_Atomic bool quiet;        /* draining, and nobody waits for an answer */
 	_Atomic usec_t beat_us;    /* is set every SHARD_PUBLISH_US while the loop turns */
-	_Atomic usec_t quorums_us; /* the last of those times at which it heard a quorum of every key */
+	_Atomic usec_t cut_off_us; /* since which of those times its links have lacked a quorum; 0: they have one */
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
 	struct buf told[SHARD_TOLD_COUNT];
