@@ -114,6 +114,19 @@ static void take_sample(const struct admission *a, struct admission_window *w, u
 	w->limiting = is_full(w);
 }
 
+/*
+ * The estimate is charged to reads that may be in flight for a whole span. A large reply that was served at once has hardly been among
+ * them, and must not shut them out. So it raises the estimate only by its share of that time.
+ */
+static void note_reply_size(const struct admission *a, struct admission_window *w, size_t size, usec_t took_us)
+{
+	uint64_t counted = size;
+	if (size > w->reply_size && took_us < a->span_us)
+		counted = w->reply_size + (size - w->reply_size) * took_us / a->span_us;
+
+	w->reply_size = (uint32_t)(((uint64_t)w->reply_size * 15 + counted) / 16);
+}
+
 void admission_leave(struct admission *a, const struct admission_pass *pass, bool served, size_t reply_size,
 		     usec_t now_us)
 {
@@ -124,7 +137,7 @@ void admission_leave(struct admission *a, const struct admission_pass *pass, boo
 	usec_t took_us = now_us - pass->entered_us;
 	if (served) {
 		w->base_us = MIN(w->base_us, took_us);
-		w->reply_size = (uint32_t)(((uint64_t)w->reply_size * 15 + reply_size) / 16);
+		note_reply_size(a, w, reply_size, took_us);
 	}
 	/* A quick error is no sign of a short queue, but a time-out is one of a long queue. */
 	if (served || took_us > target_us(a, w)) {

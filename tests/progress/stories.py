@@ -118,6 +118,13 @@ STORIES = [
     ('a_large_batch_crosses_a_slow_link_once_while_other_nodes_are_dialled', 1600,
      in_zones(LARGE_BATCH, client_mbit=5)),
 
+    ('large_local_reads_do_not_shut_out_small_distant_ones', 700, Program(
+        rtt_ms=150, zoned=1, warm=0, shards=(3, 8, 1), jobs=(
+            Job(form='async', width=51, threads=10, rounds=2, start_ms=72, keys=98, filled=98, size=1738,
+                level='strong'),
+            Job(threads=3, rounds=16, pause_ms=5, keys=6, filled=6, in_order=1, size=81_767, level='bounded',
+                staleness_ms=1353)))),
+
     # Writes for a shard that hangs fill the window of the only node.
     ('a_queued_get_is_hedged_once_another_node_has_returned', 2000, Program(zoned=1, shards=(2, 2, 2), events=(
         Fault('shard', 0, 0, 9000), Fault('kill', 1, 50, 600), Fault('kill', 2, 50, 600)), jobs=(
