@@ -192,21 +192,33 @@ static bool may_leave_value(const struct check_kept *k, const struct check_kept_
 	return write->value == (link ? link->piece : s->content);
 }
 
-/*
- * An eventual read can see the attempt of an increment that a later ballot cancels. Its sum is then in no response, and may equal that of
- * the earlier increment SOURCE. True if S has a version that is newer than LOST, and an increment was running that can have made it.
- */
-static bool may_see_cancelled_sum(const struct history *h, const struct check_kept_sight *s,
-				  const struct history_op *source, const struct history_op *lost)
+/** True if an attempt of OP can have left what S saw, although no response says so. SOURCE is the write that S was traced to, or NULL. */
+static bool attempt_fits(const struct check_kept_sight *s, const struct history_op *source,
+			 const struct history_op *op)
 {
-	if (!is_eventual_read(s) || !source || source->kind != HISTORY_ADD)
+	if (op->key != s->key || !history_is_strong(op))
 		return false;
-	if (!stamp_less(lost->version, s->op->version))
+
+	if (s->absent)
+		return op->kind == HISTORY_DELETE;
+
+	/* Other values are unique, but two increments can have the same sum. */
+	return op->kind == HISTORY_ADD && source && source->kind == HISTORY_ADD;
+}
+
+/*
+ * An eventual read can see the attempt of a strong write that a later ballot cancels. True if S has a version that is newer than LOST,
+ * and a write was running that can have made it.
+ */
+static bool may_see_cancelled_attempt(const struct history *h, const struct check_kept_sight *s,
+				      const struct history_op *source, const struct history_op *lost)
+{
+	if (!is_eventual_read(s) || !stamp_less(lost->version, s->op->version))
 		return false;
 
 	for (const struct history_op *op = h->ops; op < h->ops + h->count; op++) {
 		bool was_running = op->invoke < s->op->complete && op->complete > lost->invoke;
-		if (op->kind == HISTORY_ADD && op->key == s->key && was_running)
+		if (was_running && attempt_fits(s, source, op))
 			return true;
 	}
 	return false;
@@ -253,7 +265,7 @@ static bool check_sight(const struct check_kept *k, const struct check_kept_sigh
 			lost = missed;
 		}
 	}
-	return !lost || may_see_cancelled_sum(k->h, s, source, lost) || report(s, source, lost, v);
+	return !lost || may_see_cancelled_attempt(k->h, s, source, lost) || report(s, source, lost, v);
 }
 
 /* --- observations --- */

@@ -179,6 +179,14 @@ static void a_read_with_replies_may_see_a_cancelled_sum(void **state)
 	OVERLAP_BAD(OVERWRITTEN_SUM "6-7 get n1 replies=majority ver=30\n8-9 add 1 res=2 ver=50");
 }
 
+static void a_read_with_replies_may_see_a_cancelled_delete(void **state)
+{
+	OVERLAP_GOOD("1-2 put v1 ver=10\n3-9 delete failed\n5-6 get replies=majority ver=20");
+	OVERLAP_BAD("1-2 put v1 ver=10\n3-9 delete failed\n5-6 get replies=majority");
+	OVERLAP_BAD("1-2 put v1 ver=10\n5-6 get replies=majority ver=20\n7-9 delete failed");
+	OVERLAP_BAD("1-2 put v1 ver=10\n3-9 eventual delete refused\n5-6 get replies=majority ver=20");
+}
+
 #define LOCAL "1-2 eventual put v1 acks=local region=1 ver=10"
 
 static void a_local_read_reflects_its_region_and_each(void **state)
@@ -208,6 +216,7 @@ int main(void)
 		cmocka_unit_test(a_read_with_replies_reflects_the_writes_that_it_overlaps),
 		cmocka_unit_test(a_read_with_replies_may_miss_other_writes),
 		cmocka_unit_test(a_read_with_replies_may_see_a_cancelled_sum),
+		cmocka_unit_test(a_read_with_replies_may_see_a_cancelled_delete),
 		cmocka_unit_test(a_local_read_reflects_its_region_and_each),
 		cmocka_unit_test(a_local_quorum_need_not_meet_any_other),
 		cmocka_unit_test(a_read_does_not_erase_a_write),
