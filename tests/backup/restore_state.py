@@ -191,6 +191,9 @@ def a_strict_mark_has_the_writes_of_both_sides_of_a_split(c):
         lines = ''.join(f'{key}\t{value}\n' for key, value in written.items()).encode()
         wait_for('the writes', lambda: old.must('load', '-', '--format', 'tsv', *SLOW, stdin=lines), PATIENCE)
 
+    def hint_count():
+        return sum(row['hints_pending'] for row in old.json('hint', 'ls', codes=(0, 5)))
+
     old, rows = Cluster(c.kvctl, c.environment['KVD']), {}
     old.environment['KVD_LIMITS_TRANSFER_RATE'] = '1MiB'  # so that the hints last
     with old, another(c) as new:
@@ -200,6 +203,9 @@ def a_strict_mark_has_the_writes_of_both_sides_of_a_split(c):
         wait_for('n3 to be alone', lambda: sum(node['down'] for node in old.json('node', 'ls')) == 2, PATIENCE)
         write('right')
         wait_for('a warning', lambda: 'n3 is still handing over' in old.run('export')[2], PATIENCE)
+
+        # A shard that has yet to see the others as down stores its hints after it has responded.
+        wait_for('a hint of each write for both nodes', lambda: hint_count() == 2 * len(rows), PATIENCE)
         old.kill('n3')
         old.start('n1')
         old.start('n2')
