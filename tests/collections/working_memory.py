@@ -5,6 +5,8 @@ usage: working_memory.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
+import functools
+import multiprocessing
 import os
 import sys
 import threading
@@ -135,24 +137,25 @@ def a_native_search_ends_while_its_list_changes(c):
 
 @contextlib.contextmanager
 def flood(c, command, *values):
-    """Redis clients, which wait for memory as long as it takes, repeat a command."""
-    ended = threading.Event()
+    """Redis clients, which wait for memory as long as it takes, repeat a command.
 
+    They run in another process. Behind so many threads, this one would take a minute to read a large value from kvctl.
+    """
     def repeat(key):
         with connect(c) as r:
-            while not ended.is_set():
-                r(command, key, *values)
+            while r(command, key, *values) is not None:
+                pass
 
-    threads = [threading.Thread(target=repeat, args=[client % FLOODED_KEYS]) for client in range(FLOODING_CLIENTS)]
-    for thread in threads:
-        thread.start()
+    clients = [functools.partial(repeat, client % FLOODED_KEYS) for client in range(FLOODING_CLIENTS)]
+    process = multiprocessing.get_context('fork').Process(target=together, args=[clients], daemon=True)
+    process.start()
     try:
         wait_for('a queue', lambda: metric(c, b'kvd_memory_waiting_requests ') > 0, PATIENCE)
         yield
+        equal(process.exitcode, None)
     finally:
-        ended.set()
-        for thread in threads:
-            thread.join()
+        process.kill()
+        process.join()
 
 
 def gets_through(c, *words, stdin=b''):
