@@ -87,6 +87,7 @@ class Scenario(NamedTuple):
     slow_pct: int = 0
 
     # So long after the load and the faults, requests are as fast as before them. 0: that is not measured.
+    # Pending hints double that time at most.
     calm_ms: int = 0
 
     def command(self):

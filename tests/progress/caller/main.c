@@ -329,11 +329,33 @@ static void run_load(void)
 	bystanders_stop();
 }
 
-/** Lets `calm_ms` pass after the load and the faults. */
+static bool has_hints(uint32_t node)
+{
+	char name[KEY_TEXT_SIZE];
+	snprintf(name, sizeof name, "n%u", node);
+	struct kv_node_status *status;
+	struct kv_error error;
+	setup_need(kv_status_get(load.blocking, name, SETUP_MS, &status, &error), &error);
+
+	bool has = false;
+	for (size_t i = 0; i < status->peer_count; i++)
+		has |= status->peers[i].hints_pending > 0;
+	kv_node_status_free(status);
+	return has;
+}
+
+/** Lets `calm_ms` pass after the load and the faults. Hints are a part of the load, so they get as much time again. */
 static void await_calm(void)
 {
 	usec_t now_us = clock_mono_us(), healed_us = setup_ended_us() + setup_number("healed_ms") * USEC_PER_MSEC;
-	load_run_for(MAX(now_us, healed_us) - now_us + setup_number("calm_ms") * USEC_PER_MSEC);
+	usec_t calm_us = setup_number("calm_ms") * USEC_PER_MSEC;
+	load_run_for(MAX(now_us, healed_us) - now_us + calm_us);
+
+	usec_t until_us = clock_mono_us() + calm_us;
+	for (uint32_t node = 0; node < setup_number("nodes"); node++) {
+		while (clock_mono_us() < until_us && has_hints(node))
+			load_run_for(REPEAT_PAUSE_US);
+	}
 }
 
 int main(int argc, char **argv)
