@@ -21,10 +21,20 @@ bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us)
 		return false;
 
 	p->spent_us[sign] += at_us - p->moved_us;
-	p->moved_us = at_us;
+	p->moved_us = p->earned_us = at_us;
 	if (p->kind == TIMEOUT_FIXED_BUT_FOR_BYTES)
 		return sign == PROGRESS_BYTES;
 	return p->kind == TIMEOUT_DEFAULT;
+}
+
+bool progress_note_without_quorum(struct progress *p, usec_t at_us, usec_t timeout_us)
+{
+	usec_t earned_us = MAX(p->earned_us, at_us - MIN(at_us, p->lost_us));
+	bool starts_again = progress_note(p, PROGRESS_AHEAD, MIN(at_us, earned_us + timeout_us));
+
+	p->earned_us = earned_us;
+	KV_ASSERT(p->earned_us <= p->moved_us);
+	return starts_again;
 }
 
 bool progress_note_wasted_try(struct progress *p, usec_t took_us, usec_t timeout_us)

@@ -8,6 +8,9 @@
  *
  * Only so many requests are ahead of another, so their results may count for ever. The other signs need not end, so each accounts for a limited time.
  *
+ * While a node lacks a quorum, the results of other keys say little. A write that goes from node to node would find one ahead of it at each, and
+ * never end. So there the time for which it waits behind them does not count, but of the time that it has lost elsewhere, only one timeout is excused.
+ *
  * A try at a node lasts for one timeout at most. If the work takes longer and begins anew with each try, no number of tries completes it.
  * So a default timeout backs off exponentially: a transaction that needs 3 s for its locks gets tries of 1, 2 and 4 s.
  *
@@ -37,17 +40,28 @@ struct progress {
 	enum timeout_kind kind;
 	uint32_t doublings; /* of the timeout */
 	usec_t moved_us;    /* its start, or the last sign */
+	usec_t earned_us;   /* moved_us, less the lost time that was excused */
+	usec_t lost_us;     /* without progress, before it came to its present node */
 	usec_t spent_us
 		[PROGRESS_SIGNS]; /* the waits that each sign has ended; in all, they last from the start to moved_us */
 };
 
 static inline void progress_init(struct progress *p, enum timeout_kind kind, usec_t start_us)
 {
-	*p = (struct progress){.kind = kind, .moved_us = start_us};
+	*p = (struct progress){.kind = kind, .moved_us = start_us, .earned_us = start_us};
+}
+
+/** The request joins the queue of a node. */
+static inline void progress_note_arrival(struct progress *p, usec_t now_us)
+{
+	p->lost_us = now_us - MIN(now_us, p->earned_us);
 }
 
 /** SIGN was seen at AT_US, which may be long ago, or 0. True if the timeout starts again at moved_us. */
 MUST_USE bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us);
+
+/** As PROGRESS_AHEAD, at a node that lacks a quorum. */
+MUST_USE bool progress_note_without_quorum(struct progress *p, usec_t at_us, usec_t timeout_us);
 
 /** A busy node has ended a try after TOOK_US, and has undone its work. True if the timeout, which is TIMEOUT_US, doubles. */
 MUST_USE bool progress_note_wasted_try(struct progress *p, usec_t took_us, usec_t timeout_us);

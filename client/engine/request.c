@@ -437,6 +437,7 @@ static void queue_on(struct request *r, struct link *link)
 				       .keeps_place = request_has_default_timeout(r) || r->seat.chain};
 	link_submit(link, &r->on_link);
 	request_wait_in_queue(r);
+	progress_note_arrival(&r->progress, r->on_link.queued_us);
 	write_chain_note_queued(r);
 }
 

@@ -76,6 +76,26 @@ void request_note_progress(struct request *r, enum progress_sign sign, usec_t at
 		order_note_progress(r, at_us);
 }
 
+/** The requests ahead of R on LINK get their results. */
+static void follow_results(struct request *r, const struct link *link)
+{
+	usec_t served_us = link_ahead_moved_us(link, &r->on_link);
+	if (served_us <= r->progress.earned_us)
+		return;
+
+	if (!link_lacks_quorum(link)) {
+		request_note_progress(r, PROGRESS_AHEAD, served_us);
+		return;
+	}
+
+	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
+	if (progress_note_without_quorum(&r->progress, served_us, timeout_us))
+		set_deadline(r, MAX(r->deadline_us, r->progress.moved_us + timeout_us));
+
+	/* Otherwise each write of a line would add what it has lost to the wait of all later ones. */
+	order_note_progress(r, r->progress.earned_us);
+}
+
 void request_follow_link(struct request *r, const struct link *link)
 {
 	/* A poll waits for an event, and not behind others. */
@@ -88,7 +108,7 @@ void request_follow_link(struct request *r, const struct link *link)
 	    (request_has_default_timeout(r) || !link_is_overloaded(link, bytes_us)))
 		request_note_progress(r, PROGRESS_BYTES, bytes_us);
 
-	request_note_progress(r, PROGRESS_AHEAD, link_ahead_moved_us(link, &r->on_link));
+	follow_results(r, link);
 }
 
 /* R is queued on LINK, or waits for a map that is asked for there. */

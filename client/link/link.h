@@ -321,6 +321,9 @@ bool link_is_sound(const struct link *link, usec_t since_us);
 /** When the node said that it reaches a quorum for every key; 0 if it has taken that back. A node with a late request is pinged again and again (link_lag.c). */
 static inline usec_t link_quorum_us(const struct link *link) { return link->quorum_us; }
 
+/** True if the node's last answer to a PING said that some key has no quorum. */
+bool link_lacks_quorum(const struct link *link);
+
 /** Pings the nodes that can say so, unless that was done a moment ago. */
 void link_ask_quorums(struct link_set *set, usec_t now_us);
 

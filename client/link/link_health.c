@@ -194,6 +194,11 @@ bool link_is_sound(const struct link *link, usec_t since_us)
 	return link_reports_quorum(link) && link->unsound_us <= since_us;
 }
 
+bool link_lacks_quorum(const struct link *link)
+{
+	return link->unsound_us != 0 && link->quorum_us == 0 && link_reports_quorum(link);
+}
+
 void link_ask_quorums(struct link_set *set, usec_t now_us)
 {
 	if (now_us < set->quorums_asked_us + QUORUMS_ASK_MS * USEC_PER_MSEC)

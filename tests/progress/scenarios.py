@@ -200,6 +200,9 @@ NAMED.update({
     'hung_disk': HUNG._replace(fault='disk', bound_ms=1500),
     'two_hung_disks': HUNG._replace(fault='disk', victims=2, mix='put,add,get,get', keys=3000, burst=1,
                                     bound_ms=0, fault_ms=8000),
+    'writes_without_a_quorum_end_beside_reads': Scenario(
+        seed=210778320, work_ns=400, mix='audit,del', clients=2, requests=4000, burst=40, period_ms=60, keys=4,
+        fault='disk', victims=2, fault_at_ms=22, fault_ms=6000, calm_ms=CALM_MS),
 })
 
 # Refusals are held up on their way back, and only the earlier writes leave for another node.

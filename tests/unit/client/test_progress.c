@@ -55,6 +55,39 @@ static void time_in_a_queue_does_not_count_as_starvation(void **state)
 	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + 61 * USEC_PER_SEC));
 }
 
+static void without_a_quorum_one_timeout_of_lost_time_is_excused(void **state)
+{
+	const usec_t timeout_us = USEC_PER_SEC, try_us = 600 * USEC_PER_MSEC;
+	struct progress p;
+	progress_init(&p, TIMEOUT_DEFAULT, START_US);
+
+	progress_note_arrival(&p, START_US + try_us);
+	assert_true(progress_note_without_quorum(&p, START_US + try_us, timeout_us));
+	assert_int_equal(p.moved_us, START_US + try_us);
+
+	progress_note_arrival(&p, START_US + 2 * try_us);
+	assert_true(progress_note_without_quorum(&p, START_US + 2 * try_us, timeout_us));
+	assert_int_equal(p.moved_us, START_US + timeout_us);
+
+	progress_note_arrival(&p, START_US + 3 * try_us);
+	assert_false(progress_note_without_quorum(&p, START_US + 3 * try_us, timeout_us));
+	assert_int_equal(p.earned_us, START_US);
+}
+
+static void without_a_quorum_the_wait_behind_others_does_not_count(void **state)
+{
+	const usec_t timeout_us = USEC_PER_SEC, lost_us = 1500 * USEC_PER_MSEC;
+	const usec_t served_us = START_US + 60 * USEC_PER_SEC;
+	struct progress p;
+	progress_init(&p, TIMEOUT_DEFAULT, START_US);
+	progress_note_arrival(&p, START_US + lost_us);
+
+	assert_true(progress_note_without_quorum(&p, served_us, timeout_us));
+	assert_false(progress_note_without_quorum(&p, served_us, timeout_us));
+	assert_int_equal(p.moved_us, served_us - (lost_us - timeout_us));
+	assert_int_equal(p.earned_us, served_us - lost_us);
+}
+
 static void wasted_tries_double_a_default_timeout_twice(void **state)
 {
 	struct progress p;
@@ -76,6 +109,8 @@ int main(void)
 		cmocka_unit_test(the_timeout_of_a_caller_is_kept),
 		cmocka_unit_test(a_sign_counts_once_and_not_from_before_the_start),
 		cmocka_unit_test(time_in_a_queue_does_not_count_as_starvation),
+		cmocka_unit_test(without_a_quorum_one_timeout_of_lost_time_is_excused),
+		cmocka_unit_test(without_a_quorum_the_wait_behind_others_does_not_count),
 		cmocka_unit_test(wasted_tries_double_a_default_timeout_twice),
 	};
 	return test_run("progress", tests);
