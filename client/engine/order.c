@@ -30,7 +30,7 @@ struct order_line {
 	unsigned shared;        /* the traits of all that run */
 	bool timed;             /* a write was stored at its t0 */
 	bool defaults_known;    /* and has named the bucket's defaults */
-	usec_t moved_us;
+	struct progress_credit credit;
 };
 
 static bool only_adds(const struct msg_update *u) { return u->keep_ttl && !u->if_match && !u->if_ttl; }
@@ -370,20 +370,20 @@ void order_leave(struct request *r)
 	*places = (struct order_places){0};
 }
 
-usec_t order_moved_us(const struct request *r)
+struct progress_credit order_credit(const struct request *r)
 {
-	usec_t moved_us = 0;
+	struct progress_credit credit = {0};
 	for (uint32_t i = 0; i < r->order.count; i++)
-		moved_us = MAX(moved_us, r->order.tickets[i].line->moved_us);
-	return moved_us;
+		credit = progress_credit_max(credit, r->order.tickets[i].line->credit);
+	return credit;
 }
 
-void order_note_progress(const struct request *r, usec_t at_us)
+void order_note_credit(const struct request *r, struct progress_credit credit)
 {
 	for (uint32_t i = 0; i < r->order.count; i++) {
 		const struct order_ticket *t = &r->order.tickets[i];
 		if (!ilink_is_linked(&t->waiting))
-			t->line->moved_us = MAX(t->line->moved_us, at_us);
+			t->line->credit = progress_credit_max(t->line->credit, credit);
 	}
 }
 

@@ -21,6 +21,7 @@
 #include "base/ilist.h"
 #include "base/pool.h"
 #include "base/types.h"
+#include "client/engine/progress.h"
 #include "client/link/send_queue.h"
 
 struct crowd;
@@ -62,11 +63,16 @@ enum send_lane order_lane(const struct request *r);
 /** True if the write R could pass another request of its key, if it went on through another connection. */
 bool order_binds_to_link(const struct request *r);
 
-/** R has made progress, or has got its result, at AT_US. */
-void order_note_progress(const struct request *r, usec_t at_us);
+/** R has made progress, or has got its result. */
+void order_note_credit(const struct request *r, struct progress_credit credit);
 
-/** The last such time of a write that has run in one of the lines of R; 0: there is none. */
-usec_t order_moved_us(const struct request *r);
+static inline void order_note_progress(const struct request *r, usec_t at_us)
+{
+	order_note_credit(r, (struct progress_credit){at_us, at_us});
+}
+
+/** The latest such credit of the writes that have run in the lines of R; zero: there is none. */
+struct progress_credit order_credit(const struct request *r);
 
 /** True if a write with a timeout of the caller's runs in one of the lines of R. That one may stay for long without progress. */
 bool order_awaits_fixed_timeout(const struct request *r);

@@ -22,18 +22,27 @@ bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us)
 
 	p->spent_us[sign] += at_us - p->moved_us;
 	p->moved_us = p->earned_us = at_us;
+	p->lost_us = 0;
 	if (p->kind == TIMEOUT_FIXED_BUT_FOR_BYTES)
 		return sign == PROGRESS_BYTES;
 	return p->kind == TIMEOUT_DEFAULT;
 }
 
-bool progress_note_without_quorum(struct progress *p, usec_t at_us, usec_t timeout_us)
+struct progress_credit progress_credit_without_quorum(const struct progress *p, usec_t at_us, usec_t timeout_us)
 {
-	usec_t earned_us = MAX(p->earned_us, at_us - MIN(at_us, p->lost_us));
-	bool starts_again = progress_note(p, PROGRESS_AHEAD, MIN(at_us, earned_us + timeout_us));
+	usec_t earned_us = MIN(at_us, MAX(p->earned_us, at_us - MIN(at_us, p->lost_us)));
+	return (struct progress_credit){.moved_us = MIN(at_us, earned_us + timeout_us), .earned_us = earned_us};
+}
+
+bool progress_note_credit(struct progress *p, struct progress_credit credit)
+{
+	KV_ASSERT(credit.earned_us <= credit.moved_us);
+	usec_t earned_us = MAX(p->earned_us, credit.earned_us), lost_us = p->lost_us;
+	bool starts_again = progress_note(p, PROGRESS_AHEAD, credit.moved_us);
 
 	p->earned_us = earned_us;
-	KV_ASSERT(p->earned_us <= p->moved_us);
+	if (credit.earned_us < credit.moved_us)
+		p->lost_us = lost_us;
 	return starts_again;
 }
 

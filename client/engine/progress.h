@@ -35,12 +35,23 @@ enum timeout_kind {
 	TIMEOUT_DEFAULT,
 };
 
+/** How far a request, or a line of writes, has got. The times differ only where a node has lacked a quorum. */
+struct progress_credit {
+	usec_t moved_us;  /* the timeout counts from here */
+	usec_t earned_us; /* the same, less the lost time that was excused */
+};
+
+static inline struct progress_credit progress_credit_max(struct progress_credit a, struct progress_credit b)
+{
+	return (struct progress_credit){MAX(a.moved_us, b.moved_us), MAX(a.earned_us, b.earned_us)};
+}
+
 /** Of one request. Read-only. */
 struct progress {
 	enum timeout_kind kind;
 	uint32_t doublings; /* of the timeout */
 	usec_t moved_us;    /* its start, or the last sign */
-	usec_t earned_us;   /* moved_us, less the lost time that was excused */
+	usec_t earned_us;   /* as in progress_credit */
 	usec_t lost_us;     /* without progress, before it came to its present node */
 	usec_t spent_us
 		[PROGRESS_SIGNS]; /* the waits that each sign has ended; in all, they last from the start to moved_us */
@@ -60,8 +71,11 @@ static inline void progress_note_arrival(struct progress *p, usec_t now_us)
 /** SIGN was seen at AT_US, which may be long ago, or 0. True if the timeout starts again at moved_us. */
 MUST_USE bool progress_note(struct progress *p, enum progress_sign sign, usec_t at_us);
 
-/** As PROGRESS_AHEAD, at a node that lacks a quorum. */
-MUST_USE bool progress_note_without_quorum(struct progress *p, usec_t at_us, usec_t timeout_us);
+/** What a result ahead of the request is worth at a node that lacks a quorum. */
+struct progress_credit progress_credit_without_quorum(const struct progress *p, usec_t at_us, usec_t timeout_us);
+
+/** As PROGRESS_AHEAD, but what CREDIT has only excused does not become earned. */
+MUST_USE bool progress_note_credit(struct progress *p, struct progress_credit credit);
 
 /** A busy node has ended a try after TOOK_US, and has undone its work. True if the timeout, which is TIMEOUT_US, doubles. */
 MUST_USE bool progress_note_wasted_try(struct progress *p, usec_t took_us, usec_t timeout_us);

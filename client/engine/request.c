@@ -528,7 +528,7 @@ void request_take_turn(struct request *r)
 
 	/* It has got as far as the writes before it. If they have timed out, then so has R, unless it is younger. */
 	request_stretch_timeout(r);
-	request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+	request_follow_line(r);
 	r->expired_in_line = clock_mono_us() >= r->deadline_us;
 
 	request_make_ready(r);

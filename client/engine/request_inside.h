@@ -83,6 +83,9 @@ void request_note_wasted_try(struct request *r);
 /** As progress_note, for R and for the writes that wait behind it. */
 void request_note_progress(struct request *r, enum progress_sign sign, usec_t at_us);
 
+/** Notes how far the earlier writes of R's keys have got. */
+void request_follow_line(struct request *r);
+
 /** Notes what has moved on LINK, on which R waits or has just waited. */
 void request_follow_link(struct request *r, const struct link *link);
 

@@ -259,7 +259,7 @@ static bool rejoin_chain(struct request *r, const struct answer *a)
 		return false;
 
 	r->maybe_applied |= a->in_doubt;
-	request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+	request_follow_line(r);
 	request_make_ready(r);
 	return true;
 }

@@ -76,6 +76,18 @@ void request_note_progress(struct request *r, enum progress_sign sign, usec_t at
 		order_note_progress(r, at_us);
 }
 
+static void note_credit(struct request *r, struct progress_credit credit)
+{
+	if (credit.moved_us <= r->progress.moved_us && credit.earned_us <= r->progress.earned_us)
+		return;
+
+	if (progress_note_credit(&r->progress, credit))
+		set_deadline(r, MAX(r->deadline_us, credit.moved_us + r->timeout_ms * USEC_PER_MSEC));
+	order_note_credit(r, credit);
+}
+
+void request_follow_line(struct request *r) { note_credit(r, order_credit(r)); }
+
 /** The requests ahead of R on LINK get their results. */
 static void follow_results(struct request *r, const struct link *link)
 {
@@ -83,17 +95,11 @@ static void follow_results(struct request *r, const struct link *link)
 	if (served_us <= r->progress.earned_us)
 		return;
 
-	if (!link_lacks_quorum(link)) {
+	if (link_lacks_quorum(link))
+		note_credit(r,
+			    progress_credit_without_quorum(&r->progress, served_us, r->timeout_ms * USEC_PER_MSEC));
+	else
 		request_note_progress(r, PROGRESS_AHEAD, served_us);
-		return;
-	}
-
-	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
-	if (progress_note_without_quorum(&r->progress, served_us, timeout_us))
-		set_deadline(r, MAX(r->deadline_us, r->progress.moved_us + timeout_us));
-
-	/* Otherwise each write of a line would add what it has lost to the wait of all later ones. */
-	order_note_progress(r, r->progress.earned_us);
 }
 
 void request_follow_link(struct request *r, const struct link *link)
@@ -225,7 +231,7 @@ static void follow_progress(struct request *r, usec_t now_us)
 	if (r->at)
 		request_follow_link(r, r->at);
 	if (request_is_in_line(r))
-		request_note_progress(r, PROGRESS_AHEAD, order_moved_us(r));
+		request_follow_line(r);
 
 	const struct link *awaited = link_awaited(r);
 	if (request_is_in_line(r) ? is_any_login_pending(&r->engine->links) : awaited && awaited->hello)

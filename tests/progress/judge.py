@@ -185,6 +185,9 @@ def collisions(scenario, requests):
 def failures(scenario, requests):
     exceptions = lost_replies, refused_retries, behind_each, behind_new_replica, collisions
     excepted = {id(request) for exception in exceptions for request in exception(scenario, requests)}
+    if 0 <= scenario.excepted_max < len(excepted):
+        yield f'{len(excepted)} requests needed an exception'
+
     groups = collections.defaultdict(list)
     for request in requests:
         is_excused = may_fail(scenario, request) or id(request) in excepted

@@ -86,6 +86,9 @@ class Scenario(NamedTuple):
     bound_ms: int = 0
     slow_pct: int = 0
 
+    # At most so many requests fail by one of the exceptions that the judge knows. -1: any number.
+    excepted_max: int = -1
+
     # So long after the load and the faults, requests are as fast as before them. 0: that is not measured.
     # Pending hints double that time at most.
     calm_ms: int = 0
@@ -228,6 +231,10 @@ NAMED.update({
     'own_region_grows': LOCAL._replace(replicas_before=1, replicas_after=3, bound_ms=1000),
     'strong_without_a_region': in_regions(LOCAL, '2+2+1')._replace(mix='get,put,add,local_put', fault='freeze',
                                                                    victim=2, victims=2, hot_keys=0, bound_ms=1500),
+    'local_writes_get_a_try_behind_each': LOCAL._replace(
+        mix='each_put,local_put,local_put,local_get,local_get', keys=20, hot_keys=0, clients=2, requests=3000,
+        burst=20, period_ms=50, rtt_ms=20, work_ns=400, fault='cut', fault_at_ms=100, fault_ms=20000, bound_ms=0,
+        excepted_max=5),
 })
 
 BYTES_MAX = 40_000_000  # of the values of one seed

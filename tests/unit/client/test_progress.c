@@ -55,6 +55,11 @@ static void time_in_a_queue_does_not_count_as_starvation(void **state)
 	assert_true(progress_note(&p, PROGRESS_BUSY, START_US + 61 * USEC_PER_SEC));
 }
 
+static bool note_without_quorum(struct progress *p, usec_t at_us, usec_t timeout_us)
+{
+	return progress_note_credit(p, progress_credit_without_quorum(p, at_us, timeout_us));
+}
+
 static void without_a_quorum_one_timeout_of_lost_time_is_excused(void **state)
 {
 	const usec_t timeout_us = USEC_PER_SEC, try_us = 600 * USEC_PER_MSEC;
@@ -62,15 +67,15 @@ static void without_a_quorum_one_timeout_of_lost_time_is_excused(void **state)
 	progress_init(&p, TIMEOUT_DEFAULT, START_US);
 
 	progress_note_arrival(&p, START_US + try_us);
-	assert_true(progress_note_without_quorum(&p, START_US + try_us, timeout_us));
+	assert_true(note_without_quorum(&p, START_US + try_us, timeout_us));
 	assert_int_equal(p.moved_us, START_US + try_us);
 
 	progress_note_arrival(&p, START_US + 2 * try_us);
-	assert_true(progress_note_without_quorum(&p, START_US + 2 * try_us, timeout_us));
+	assert_true(note_without_quorum(&p, START_US + 2 * try_us, timeout_us));
 	assert_int_equal(p.moved_us, START_US + timeout_us);
 
 	progress_note_arrival(&p, START_US + 3 * try_us);
-	assert_false(progress_note_without_quorum(&p, START_US + 3 * try_us, timeout_us));
+	assert_false(note_without_quorum(&p, START_US + 3 * try_us, timeout_us));
 	assert_int_equal(p.earned_us, START_US);
 }
 
@@ -82,10 +87,15 @@ static void without_a_quorum_the_wait_behind_others_does_not_count(void **state)
 	progress_init(&p, TIMEOUT_DEFAULT, START_US);
 	progress_note_arrival(&p, START_US + lost_us);
 
-	assert_true(progress_note_without_quorum(&p, served_us, timeout_us));
-	assert_false(progress_note_without_quorum(&p, served_us, timeout_us));
+	assert_true(note_without_quorum(&p, served_us, timeout_us));
+	assert_false(note_without_quorum(&p, served_us, timeout_us));
 	assert_int_equal(p.moved_us, served_us - (lost_us - timeout_us));
 	assert_int_equal(p.earned_us, served_us - lost_us);
+
+	/* Real progress settles the account. */
+	assert_true(progress_note(&p, PROGRESS_BUSY, served_us + 1));
+	assert_true(note_without_quorum(&p, served_us + 2, timeout_us));
+	assert_int_equal(p.earned_us, served_us + 2);
 }
 
 static void wasted_tries_double_a_default_timeout_twice(void **state)
