@@ -139,7 +139,7 @@ def a_native_search_ends_while_its_list_changes(c):
 def flood(c, command, *values):
     """Redis clients, which wait for memory as long as it takes, repeat a command.
 
-    They run in another process. Behind so many threads, this one would take a minute to read a large value from kvctl.
+    They run in another process. Beside so many threads, reading a large value from kvctl can take a minute.
     """
     def repeat(key):
         with connect(c) as r:
