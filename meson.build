@@ -38,7 +38,7 @@ with_server = get_option('server') == 'auto' ? not meson.is_subproject() : get_o
 with_kvctl = with_server or not meson.is_subproject()
 with_tests = with_server and get_option('tests')
 
-root_inc = include_directories('.')
+root_inc = include_directories('.', 'common')
 threads_dep = dependency('threads')
 math_dep = cc.find_library('m', required: false)
 openssl_dep = dependency('openssl', version: '>=3.0')
@@ -80,18 +80,18 @@ if with_tests
 endif
 
 # Each folder adds its library and a declared dependency of the same name; the order is the architecture.
-subdir('base')
-subdir('resp')
-subdir('collection')
-subdir('backup')
-subdir('health')
-subdir('net')
-subdir('proto')
+subdir('common/base')
+subdir('common/resp')
+subdir('common/collection')
+subdir('common/backup')
+subdir('common/health')
+subdir('common/net')
+subdir('common/proto')
 subdir('client')
 if not with_kvctl
   subdir_done()
 endif
-subdir('verify')
+subdir('common/verify')
 subdir('storage')
 if with_server
   subdir('replication')

@@ -61,7 +61,7 @@ BENCHMARKS = {
     'archive_rate_peak': Benchmark(archives.bulk_load),
 }
 
-PRODUCT = ['base', 'client', 'collection', 'backup', 'health', 'net', 'proto', 'replication', 'resp', 'server', 'storage', 'meson.build']
+PRODUCT = ['client', 'common', 'replication', 'server', 'storage', 'meson.build']
 
 
 def say(text: str) -> None:

@@ -7,10 +7,10 @@ script_sources = files('script_pool.c', 'script_process.c', 'script_run.c', 'scr
 # The program kvd-script. It compiles its own copy of the few files that it needs of base/, without sanitizers.
 script_confine_sources = files('helper/confine.c')
 script_helper_sources = script_confine_sources + script_shared_sources + files(
-  '../../base/buf.c',
-  '../../base/decimal.c',
-  '../../base/fd.c',
-  '../../base/panic.c',
+  '../../common/base/buf.c',
+  '../../common/base/decimal.c',
+  '../../common/base/fd.c',
+  '../../common/base/panic.c',
   'helper/channel.c',
   'helper/convert.c',
   'helper/lib_cmsgpack.c',

@@ -14,6 +14,6 @@ python_tests += {
   'audit': {'args': [files('audit.py'), kvctl, kvd]},
   'bulk_rates': {'args': [files('bulk_rates.py'), kvctl, kvd]},
   'clients': {'args': [files('clients.py'), kvctl, kvd]},
-  'guards': {'args': [files('guards.py'), kvctl, kvd, files('../../proto/opcodes.h')]},
+  'guards': {'args': [files('guards.py'), kvctl, kvd, files('../../common/proto/opcodes.h')]},
   'rates': {'args': [files('rates.py'), kvctl, kvd]},
 }

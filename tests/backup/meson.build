@@ -15,5 +15,5 @@ python_tests += {
   'kvctl_restore_shares': {'args': [files('restore_shares.py'), kvctl, kvd]},
   'kvctl_restore_state': {'args': [files('restore_state.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'kvctl_wrong_clock': {'args': [files('wrong_clock.py'), kvctl, kvd]},
-  'standby': {'args': [files('standby.py'), kvctl, kvd, files('../../proto/opcodes.h')]},
+  'standby': {'args': [files('standby.py'), kvctl, kvd, files('../../common/proto/opcodes.h')]},
 }

@@ -14,9 +14,7 @@ from blocks import FENCE, Tap
 LINK = re.compile(r'\]\(([^)\s]+)\)')
 CODE = re.compile(r'`[^`\n]*`')
 NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
-PATH = re.compile(r'`((?:base|bench|cli|client|collection|backup|health|'
-                  r'net|proto|replication|resp|server|storage|tests)'
-                  r'/[-\w/.]*)`')
+PATH = re.compile(r'`((?:bench|cli|client|common|replication|server|storage|tests)/[-\w/.]*)`')
 SOURCES = {'.c', '.h', '.cc', '.hh', '.sh', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd',
            '.docs'}
 # tests/compat names pages of earlier releases.

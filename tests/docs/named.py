@@ -19,7 +19,7 @@ SHOWN = re.compile(r'^(?:\$ )?(kvctl [^#\n]*)', re.MULTILINE)
 # In a message prose may follow at once: the words of the command, then flags, operands and what is filled in.
 NAMED = re.compile(r'\bkvctl(?: [a-z][-a-z]*){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
 DECISION = re.compile(r'<a id="(0\d{3})"></a>\1: ')
-SOURCES = ('cli', 'client', 'collection', 'backup', 'health', 'replication', 'server', 'storage')
+SOURCES = ('cli', 'client', 'common/collection', 'common/backup', 'common/health', 'replication', 'server', 'storage')
 
 
 class Commands:

@@ -12,6 +12,7 @@ import sys
 from lint import Tap, c_files, read_lines
 
 # Folder or file -> what may be included there of this project, as patterns of paths. The longest that matches counts.
+# The folders of common/ are named as includes name them, without that prefix.
 PROJECT = {
     'base': ['base/*'],
     'resp': ['base/*', 'resp/*'],
@@ -331,7 +332,7 @@ def line_problem(path, line):
 def check(path, lines):
     problems = []
     for number, line in enumerate(lines, 1):
-        problem = line_problem(path, line)
+        problem = line_problem(path.removeprefix('common/'), line)
         if problem:
             problems.append(f'{path}:{number}: {line.strip()}: {problem}')
     return problems

@@ -10,7 +10,7 @@ import sys
 
 from lint import Tap, c_files
 
-FOLDERS = ('base/', 'backup/', 'health/', 'proto/', 'replication/', 'storage/', 'server/')
+FOLDERS = ('common/base/', 'common/backup/', 'common/health/', 'common/proto/', 'replication/', 'storage/', 'server/')
 CALL = re.compile(r'\blog_(debug|info|warn|error)\(')
 EVENT = re.compile(r'"([a-z]+\.[a-z_]+)"')
 FIELD = re.compile(r'\bL_(?:U64|I64|STR|BYTES)\(\s*"([a-z0-9_]+)"')
@@ -69,7 +69,7 @@ def main(root):
     tap = Tap()
     sources = {}
     for path in c_files(root):
-        if path.startswith(FOLDERS) and not path.startswith('base/klog'):
+        if path.startswith(FOLDERS) and not path.startswith('common/base/klog'):
             with open(os.path.join(root, path), encoding='utf-8') as file:
                 sources[path] = re.sub(r'/\*.*?\*/', '', file.read(), flags=re.DOTALL)
     found = logged(sources)

@@ -7,7 +7,7 @@ python_tests += {
   'kvctl_plans': {'args': [files('plans.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'kvctl_shape': {'args': [files('shape.py'), kvctl, kvd]},
   'kvctl_zones': {'args': [files('zones.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
-  'life_cycle': {'args': [files('life_cycle.py'), kvctl, kvd, files('../../proto/opcodes.h')],
+  'life_cycle': {'args': [files('life_cycle.py'), kvctl, kvd, files('../../common/proto/opcodes.h')],
     'suite': ['cli', 'sanitized'], 'is_parallel': parallel_unless_sanitized},
   'lost_region': {'args': [files('lost_region.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'mistakes': {'args': [files('mistakes.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
