@@ -3,20 +3,30 @@ project('kvd', 'c',
   version: '0.11.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
+  default_options: ['warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
-add_project_arguments(cc.get_supported_arguments(
+# clang is for libFuzzer, the thread sanitizer and ARM64.
+if not cc.version().version_compare(cc.get_id() == 'clang' ? '>=22' : '>=16')
+  error('kvd needs GCC 16, but CC is @0@ @1@. Set CC to it, or run scripts/build, which gets it.'.format(cc.get_id(), cc.version()))
+endif
+add_project_arguments('-std=gnu23', language: 'c') # which the option c_std of Meson 1.0 does not know
+add_project_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
-  '-Wimplicit-fallthrough', '-Wpointer-arith', '-Wwrite-strings', '-Wno-unused-parameter',
-  '-fstack-protector-strong', '-fno-common', '-fvisibility=hidden'), language: 'c')
-# An initializer of one member of a union zeroes the rest, as it did before gcc 15.
-add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=unions'), language: 'c')
+  '-Wimplicit-fallthrough', '-Wpointer-arith', '-Wwrite-strings', '-Wno-unused-parameter', '-Wformat=2',
+  '-fstack-protector-strong', '-fvisibility=hidden', language: 'c')
+if cc.get_id() == 'gcc'
+  add_project_arguments('-Wlogical-op', '-Wflex-array-member-not-at-end', language: 'c')
+  # An initializer of one member of a union zeroes the rest.
+  add_project_arguments('-fzero-init-padding-bits=unions', language: 'c')
+endif
+# Within this tree, no status may be dropped without a cast to void. Programs that use the library are not held to that.
+add_project_arguments('-DKV_STATUS_ATTRIBUTES=[[nodiscard]]', language: 'c')
 # Calls into libraries without a detour, and structures copied by memcpy, not by `rep movs` (docs/internals/performance.md).
 add_project_arguments(cc.get_supported_arguments('-fno-plt', '-mstringop-strategy=libcall'), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', '-DKVD_VERSION="@0@"'.format(meson.project_version()), language: 'c')
-if get_option('buildtype') != 'debug' and get_option('b_sanitize') == 'none'
-  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'c')
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
 # scripts/train. Code that the simulator does not run is optimized as without a profile, not for size.
 if get_option('b_pgo') == 'use'

@@ -107,7 +107,7 @@ static void explain_word(const char *word, struct buf *why)
 	size_t count;
 	const struct command *table = commands_all(&count);
 	CLEANUP(free_ptr) const char **words = xcalloc(count + 1, sizeof *words);
-	CLEANUP(free_ptr) char(*nouns)[32] = xcalloc(count, sizeof *nouns);
+	CLEANUP(free_ptr) char (*nouns)[32] = xcalloc(count, sizeof *nouns);
 	for (size_t i = 0; i < count; i++) {
 		snprintf(nouns[i], sizeof nouns[i], "%s", table[i].name);
 		nouns[i][strcspn(nouns[i], " ")] = '\0';

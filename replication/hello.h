@@ -15,7 +15,7 @@ void hello_fill(const struct node_core *core, struct msg_hello *ret);
  * copied process of an identity seen before. Returns KV_OK, KV_WRONG_CLUSTER, KV_NOT_READY, KV_DENIED or KV_IDENTITY with the reason
  * in ERR. Who can only be judged later is let in: see hello_lacks_map().
  */
-MUST_USE enum kv_status hello_judge(const struct node_core *core, const struct msg_hello *hello, struct error *err);
+enum kv_status hello_judge(const struct node_core *core, const struct msg_hello *hello, struct error *err);
 
 /**
  * True if whoever says HELLO can only be judged by a map that this node has yet to get: it has none, or was away while others came.
@@ -24,6 +24,6 @@ MUST_USE enum kv_status hello_judge(const struct node_core *core, const struct m
 bool hello_lacks_map(const struct node_core *core, const struct msg_hello *hello);
 
 /** As hello_judge(); a process that is let in is the one that the identity stands for from then on. */
-MUST_USE enum kv_status hello_admit(struct node_core *core, const struct msg_hello *hello, struct error *err);
+enum kv_status hello_admit(struct node_core *core, const struct msg_hello *hello, struct error *err);
 
 #endif

@@ -15,7 +15,7 @@
  * have another peer address than the cluster knows, and tells the others. CONFIG outlives the server. After an error, said
  * in ERR, the server is closed. Signals are blocked by the caller.
  */
-MUST_USE enum kv_status server_open(struct server *s, const struct config *config, bool moved, struct error *err);
+enum kv_status server_open(struct server *s, const struct config *config, bool moved, struct error *err);
 
 /** Where SIGHUP has the configuration read again; as config_load. Between server_open and server_start. */
 void server_set_file(struct server *s, const char *file, const char *const *environment);

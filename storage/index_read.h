@@ -27,7 +27,7 @@ struct index_read {
 typedef void index_row_fn(void *owner, const struct store_row *row);
 
 /** Calls TAKE for each row. *RET_DONE is set if no index row is left in the range. */
-MUST_USE enum kv_status index_read(struct store *s, const struct index_read *query, index_row_fn *take, void *owner,
-				   bool *ret_done);
+enum kv_status index_read(struct store *s, const struct index_read *query, index_row_fn *take, void *owner,
+			  bool *ret_done);
 
 #endif

@@ -37,10 +37,10 @@ MUST_USE bool master_key_parse(struct slice text, struct cipher_key *ret);
  * Adds the key in the file PATH; an empty PATH adds nothing. KV_REFUSED: the file cannot be read, is accessible to
  * others than its owner or holds no key, or KEYS is full.
  */
-MUST_USE enum kv_status master_keys_add(struct master_keys *keys, const char *path, struct error *err);
+enum kv_status master_keys_add(struct master_keys *keys, const char *path, struct error *err);
 
 /** As master_keys_add for each path in a comma-separated LIST, which may be NULL. */
-MUST_USE enum kv_status master_keys_add_list(struct master_keys *keys, const char *list, struct error *err);
+enum kv_status master_keys_add_list(struct master_keys *keys, const char *list, struct error *err);
 
 /** Fits CLEANUP. */
 void master_keys_wipe(struct master_keys *keys);
@@ -61,17 +61,17 @@ void keyring_encode(const struct cipher_key *data_key, const struct cipher_key *
  * Unwraps BYTES, which may be anything, with one of KEYS (may be NULL). KV_REFUSED: none is the right one, and only
  * RET's master_id is set. KV_CORRUPT: both copies are damaged. KV_VERSION: a later format.
  */
-MUST_USE enum kv_status keyring_decode(struct slice bytes, const struct master_keys *keys, struct keyring *ret);
+enum kv_status keyring_decode(struct slice bytes, const struct master_keys *keys, struct keyring *ret);
 
 /** Reads and unwraps DIRECTORY's file. KV_NOT_FOUND: there is none. KV_IO, or an error of keyring_decode. */
-MUST_USE enum kv_status keyring_load(const char *directory, const struct master_keys *keys, struct keyring *ret,
-				     struct error *err);
+enum kv_status keyring_load(const char *directory, const struct master_keys *keys, struct keyring *ret,
+			    struct error *err);
 
 /** Creates or replaces DIRECTORY's file, atomically and durably. One caller at a time for a directory. KV_IO. */
-MUST_USE enum kv_status keyring_store(const char *directory, const struct cipher_key *data_key,
-				      const struct cipher_key *master, struct error *err);
+enum kv_status keyring_store(const char *directory, const struct cipher_key *data_key,
+			     const struct cipher_key *master, struct error *err);
 
 /** Copies the file from one directory into another, durably. KV_IO, also if there is none. */
-MUST_USE enum kv_status keyring_copy(const char *from, const char *to, struct error *err);
+enum kv_status keyring_copy(const char *from, const char *to, struct error *err);
 
 #endif

@@ -21,10 +21,10 @@ struct rocks_conversion {
  * Converts the store that CONFIG names, whose keys hold exactly one. Errors are those of store_rocks_open, KV_REFUSED if
  * the copy would not fit on the disk, and KV_CORRUPT or KV_IO from copying. No error loses data.
  */
-MUST_USE enum kv_status rocks_convert(const struct rocks_config *config, bool encrypt, struct rocks_conversion *ret,
-				      struct error *err);
+enum kv_status rocks_convert(const struct rocks_config *config, bool encrypt, struct rocks_conversion *ret,
+			     struct error *err);
 
 /** Deletes what an interrupted conversion left beside the store at PATH, which the caller has open. KV_IO. */
-MUST_USE enum kv_status rocks_convert_clean(const char *path, struct error *err);
+enum kv_status rocks_convert_clean(const char *path, struct error *err);
 
 #endif

@@ -15,15 +15,13 @@ enum { ROCKS_NAME_SIZE = 32 }; /* of a file's name, with its NUL */
  * Opens the directory PATH; the caller closes *RET_FD. Makes it, and its name durable, if it is missing and may be made. With LOCK no other
  * process may use the store until then. KV_NOT_FOUND, KV_REFUSED or KV_IO as in store_rocks_open.
  */
-MUST_USE enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool lock, int *ret_fd,
-				       struct error *err);
+enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool lock, int *ret_fd, struct error *err);
 
 /** KV_OK if the DIRECTORY at PATH holds a store, KV_NOT_FOUND if it never did. KV_CORRUPT: data without CURRENT. KV_IO. */
-MUST_USE enum kv_status rocks_dir_find_store(int directory, const char *path, struct error *err);
+enum kv_status rocks_dir_find_store(int directory, const char *path, struct error *err);
 
 /** Number and name of the MANIFEST that CURRENT names. KV_NOT_FOUND without CURRENT, KV_CORRUPT, or KV_IO with errno set. */
-MUST_USE enum kv_status rocks_dir_manifest(int directory, uint64_t *ret_number,
-					   char ret_name[static ROCKS_NAME_SIZE]);
+enum kv_status rocks_dir_manifest(int directory, uint64_t *ret_number, char ret_name[static ROCKS_NAME_SIZE]);
 
 /** The numbers of the files of one kind, in ascending order. */
 struct rocks_files {

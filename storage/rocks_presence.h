@@ -16,6 +16,6 @@ struct rocks_presence {
 };
 
 /** KV_IO if the path of S, which store_rocks_open has made, lacks one of its files. Cheap while the directory has not changed. */
-MUST_USE enum kv_status rocks_presence_check(struct rocks_presence *p, struct store *s, struct error *err);
+enum kv_status rocks_presence_check(struct rocks_presence *p, struct store *s, struct error *err);
 
 #endif

@@ -30,7 +30,7 @@ struct rocks_losses {
  * directory. KV_REFUSED: the store is open in a process, or has a table of a later release. KV_IO: the directory cannot be listed,
  * or SCRATCH cannot be used.
  */
-MUST_USE enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvage_fn *take, void *arg,
-				      struct rocks_losses *ret, struct error *err);
+enum kv_status rocks_salvage(const char *path, const char *scratch, rocks_salvage_fn *take, void *arg,
+			     struct rocks_losses *ret, struct error *err);
 
 #endif

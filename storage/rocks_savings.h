@@ -22,7 +22,7 @@ bool rocks_savings_exist(struct store *s);
 struct rocks_savings rocks_savings_written(struct store *s);
 
 /** Reads all live rows, and decompresses none. Errors are those of storage/store.h. */
-MUST_USE enum kv_status rocks_savings_count(struct store *s, struct rocks_savings *ret);
+enum kv_status rocks_savings_count(struct store *s, struct rocks_savings *ret);
 
 /** What a row takes beyond the user's key and the record. */
 uint64_t rocks_savings_row_overhead(struct store *s);
@@ -38,6 +38,6 @@ struct rocks_leaf {
  * What the live rows of LEAF take as they are stored. A hash tag can make a leaf as large as the store, so this reads only until the
  * rows so far explain the size of the leaf in the table files. KV_AGAIN after rocks_space_cancel; other errors as above.
  */
-MUST_USE enum kv_status rocks_savings_measure(struct store *s, const struct rocks_leaf *leaf, uint64_t *ret_size);
+enum kv_status rocks_savings_measure(struct store *s, const struct rocks_leaf *leaf, uint64_t *ret_size);
 
 #endif

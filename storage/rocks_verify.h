@@ -21,6 +21,6 @@
  * Checks the store in DIRECTORY, which is open at PATH and locked. KV_OK: *RET says what was cut off. KV_CORRUPT, KV_IO: ERR says why.
  * A store that is refused as damaged keeps its files as they were.
  */
-MUST_USE enum kv_status rocks_verify(int directory, const char *path, struct rocks_torn *ret, struct error *err);
+enum kv_status rocks_verify(int directory, const char *path, struct rocks_torn *ret, struct error *err);
 
 #endif

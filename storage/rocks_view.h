@@ -20,8 +20,7 @@ struct rocks_view {
  * Opens the store at PATH. NO_LOGS is a directory without log files. KV_CORRUPT: the MANIFEST is unreadable, or a table file is
  * missing or has another size. KV_IO otherwise. ERR gets RocksDB's words, and there is nothing to close then.
  */
-MUST_USE enum kv_status rocks_view_open(struct rocks_view *view, const char *path, const char *no_logs,
-					struct error *err);
+enum kv_status rocks_view_open(struct rocks_view *view, const char *path, const char *no_logs, struct error *err);
 
 /** Accepts a zeroed struct. */
 void rocks_view_close(struct rocks_view *view);

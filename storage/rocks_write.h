@@ -22,7 +22,7 @@ enum kv_status rocks_write(struct store *s, const struct store_op *ops, size_t c
 enum kv_status rocks_write_parts(struct store *s, const struct store_part *parts, size_t count);
 
 /** Writes BATCH durably. It stays the caller's. */
-MUST_USE enum kv_status rocks_write_batch(struct store_rocks *r, rocksdb_writebatch_t *batch);
+enum kv_status rocks_write_batch(struct store_rocks *r, rocksdb_writebatch_t *batch);
 
 /** Ends the writer threads and frees their batches. */
 void rocks_write_release(struct store_rocks *r);

@@ -41,7 +41,6 @@ struct row_read {
 typedef void row_fn(void *owner, const struct store_row *row);
 
 /** Calls TAKE for each row that matches. *RET_DONE is set if no such row is left in the range. */
-MUST_USE enum kv_status row_read(struct store *s, const struct row_read *query, row_fn *take, void *owner,
-				 bool *ret_done);
+enum kv_status row_read(struct store *s, const struct row_read *query, row_fn *take, void *owner, bool *ret_done);
 
 #endif

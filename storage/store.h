@@ -93,8 +93,7 @@ struct store {
 };
 
 /** Applies COUNT changes atomically, in order (a later change of one key wins). Everything is copied. */
-MUST_USE static inline enum kv_status store_write(struct store *s, const struct store_op *ops, size_t count,
-						  bool sync)
+static inline enum kv_status store_write(struct store *s, const struct store_op *ops, size_t count, bool sync)
 {
 	return s->class->write(s, ops, count, sync);
 }
@@ -103,8 +102,7 @@ MUST_USE static inline enum kv_status store_write(struct store *s, const struct 
  * Writes up to STORE_PARTS_MAX batches durably, in parallel if the engine can. They have no order among them, so no two change
  * the same key, and a crash during the call may leave any of them. It takes one sync more than store_write.
  */
-MUST_USE static inline enum kv_status store_write_parts(struct store *s, const struct store_part *parts,
-							size_t count)
+static inline enum kv_status store_write_parts(struct store *s, const struct store_part *parts, size_t count)
 {
 	if (s->class->write_parts)
 		return s->class->write_parts(s, parts, count);
@@ -118,8 +116,8 @@ MUST_USE static inline enum kv_status store_write_parts(struct store *s, const s
  * Appends the key's value to RET. KV_NOT_FOUND leaves RET alone. With cache_only no disk is touched: KV_AGAIN means
  * that memory cannot tell, and RET is untouched.
  */
-MUST_USE static inline enum kv_status store_get(struct store *s, enum store_table table, struct slice key,
-						bool cache_only, struct buf *ret)
+static inline enum kv_status store_get(struct store *s, enum store_table table, struct slice key, bool cache_only,
+				       struct buf *ret)
 {
 	return s->class->get(s, table, key, cache_only, ret);
 }
@@ -128,8 +126,7 @@ MUST_USE static inline enum kv_status store_get(struct store *s, enum store_tabl
  * As store_get from the disk, for who only wants to tell what is there: KV_CORRUPT or KV_IO if it cannot be read, and the store goes
  * on as if nobody had asked. The answer is not to be built on.
  */
-MUST_USE static inline enum kv_status store_look(struct store *s, enum store_table table, struct slice key,
-						 struct buf *ret)
+static inline enum kv_status store_look(struct store *s, enum store_table table, struct slice key, struct buf *ret)
 {
 	return s->class->look(s, table, key, ret);
 }
@@ -138,8 +135,8 @@ MUST_USE static inline enum kv_status store_look(struct store *s, enum store_tab
  * Opens a scan of all keys with first <= key < end in byte order, as of now: later writes are not seen.
  * end {NULL,0} means to the table's end. May touch the disk. The slices are copied.
  */
-MUST_USE static inline enum kv_status store_scan_open(struct store *s, enum store_table table, struct slice first,
-						      struct slice end, struct store_scan **ret)
+static inline enum kv_status store_scan_open(struct store *s, enum store_table table, struct slice first,
+					     struct slice end, struct store_scan **ret)
 {
 	return s->class->scan_open(s, table, first, end, ret);
 }
@@ -148,8 +145,8 @@ MUST_USE static inline enum kv_status store_scan_open(struct store *s, enum stor
  * As store_scan_open, for a short scan of rows that are read often: what it reads stays in the engine's cache. With
  * REVERSE it begins at the last row. END is not empty.
  */
-MUST_USE static inline enum kv_status store_seek_open(struct store *s, enum store_table table, struct slice first,
-						      struct slice end, bool reverse, struct store_scan **ret)
+static inline enum kv_status store_seek_open(struct store *s, enum store_table table, struct slice first,
+					     struct slice end, bool reverse, struct store_scan **ret)
 {
 	return s->class->seek_open(s, table, first, end, reverse, ret);
 }
@@ -169,8 +166,8 @@ static inline void store_scan_close(struct store *s, struct store_scan *scan)
 }
 
 /** Removes all keys with first <= key < end, durably. Rare and for large ranges only (partitions, a target's hints). */
-MUST_USE static inline enum kv_status store_remove_range(struct store *s, enum store_table table,
-							 struct slice first, struct slice end)
+static inline enum kv_status store_remove_range(struct store *s, enum store_table table, struct slice first,
+						struct slice end)
 {
 	return s->class->remove_range(s, table, first, end);
 }

@@ -25,7 +25,7 @@
 struct store *store_mem_new(uint64_t seed);
 
 /** Makes all pending batches durable. KV_IO if a fault is planned or one happened before. */
-MUST_USE enum kv_status store_mem_sync(struct store *s);
+enum kv_status store_mem_sync(struct store *s);
 
 /** Batches that a crash may lose now. */
 size_t store_mem_pending(struct store *s);

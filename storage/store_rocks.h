@@ -61,7 +61,7 @@ struct rocks_config {
  *
  * On success *RET is closed with store_close. On failure *RET is untouched and ERR (may be NULL) says what to do.
  */
-MUST_USE enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err);
+enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err);
 
 /** S was made by store_rocks_open. */
 bool store_rocks_is_encrypted(struct store *s);
@@ -82,7 +82,7 @@ MUST_USE bool store_rocks_torn(struct store *s, struct rocks_torn *ret);
  * file system. Any thread, beside everything but store_close. KV_IO: ERR says why, S goes on, and what there is of PATH or PATH.tmp is
  * the caller's to remove.
  */
-MUST_USE enum kv_status store_rocks_checkpoint(struct store *s, const char *path, struct error *err);
+enum kv_status store_rocks_checkpoint(struct store *s, const char *path, struct error *err);
 
 /**
  * The first error that made a call answer KV_IO or KV_CORRUPT, with RocksDB's own words, for the one who stops the

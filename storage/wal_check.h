@@ -38,7 +38,7 @@ typedef void wal_record_fn(void *arg, struct slice record);
 struct wal_report wal_check(struct slice log, wal_record_fn *visit, void *arg);
 
 /** The same for the file NAME in the open DIRECTORY. KV_NOT_FOUND, or KV_IO with errno set. */
-MUST_USE enum kv_status wal_check_file(int directory, const char *name, wal_record_fn *visit, void *arg,
-				       struct wal_report *ret);
+enum kv_status wal_check_file(int directory, const char *name, wal_record_fn *visit, void *arg,
+			      struct wal_report *ret);
 
 #endif

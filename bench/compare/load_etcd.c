@@ -163,9 +163,7 @@ static void etcd_close(struct load_conn *conn)
 }
 
 #define HEADER(name, value)                                                                                        \
-	{                                                                                                          \
-		(uint8_t *)(name), (uint8_t *)(value), strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE           \
-	}
+	{(uint8_t *)(name), (uint8_t *)(value), strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE}
 
 static void etcd_request(struct load_conn *conn, struct load_lane *lane, enum load_kind kind)
 {

@@ -17,7 +17,7 @@ struct backup_cover {
 };
 
 /** RET is released also after an error. */
-MUST_USE enum kv_status backup_cover_take(struct kv_client *client, struct backup_cover *ret, struct kv_error *err);
+enum kv_status backup_cover_take(struct kv_client *client, struct backup_cover *ret, struct kv_error *err);
 void backup_cover_release(struct backup_cover *cover);
 
 /**

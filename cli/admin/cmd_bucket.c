@@ -122,9 +122,9 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 {
 	const struct kv_bucket_policy *policy = bucket->policy;
 	bool available = kv_bucket_is_available(bucket);
-	static const char *const acks[] = {
-		[KV_ACKS_ONE] = "1",   [KV_ACKS_MAJORITY] = "majority", [KV_ACKS_ALL] = "all",
-		[KV_ACKS_ANY] = "any", [KV_ACKS_LOCAL] = "local",       [KV_ACKS_EACH] = "each"};
+	static const char *const acks[] = {[KV_ACKS_ONE] = "1",       [KV_ACKS_MAJORITY] = "majority",
+					   [KV_ACKS_ALL] = "all",     [KV_ACKS_ANY] = "any",
+					   [KV_ACKS_LOCAL] = "local", [KV_ACKS_EACH] = "each"};
 	CLEANUP(buf_release) struct buf level = BUF_INIT;
 	if (policy->level != KV_LEVEL_DEFAULT) {
 		/* Scripts know only the levels that "consistency" has always had. */

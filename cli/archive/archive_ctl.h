@@ -19,7 +19,6 @@ int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, 
 void archive_ctl_warn_if_lacking(const struct ctl *ctl, const struct archive_mark *mark, const char *advice);
 
 /** KV_CHECK_FAILED if --strict is given, and MARK is not known to have the writes of every node. */
-MUST_USE enum kv_status archive_ctl_check_strict(const struct ctl *ctl, const struct archive_mark *mark,
-						 struct error *err);
+enum kv_status archive_ctl_check_strict(const struct ctl *ctl, const struct archive_mark *mark, struct error *err);
 
 #endif

@@ -38,7 +38,7 @@ void envelope_wrap(struct envelope_keys *keys, const char *name, struct slice co
  * Replaces OUT with the content of OBJECT, which may be any bytes. KV_CORRUPT. KV_VERSION: a later format. KV_REFUSED: it needs a key
  * that KEYS lack, or is plain although there are keys.
  */
-MUST_USE enum kv_status envelope_unwrap(struct envelope_keys *keys, const char *name, struct slice object,
-					struct buf *out, struct error *err);
+enum kv_status envelope_unwrap(struct envelope_keys *keys, const char *name, struct slice object, struct buf *out,
+			       struct error *err);
 
 #endif

@@ -17,10 +17,10 @@ struct large_rows *large_rows_new(const struct archive *a, const struct segment_
 				  const json_t *dropped);
 
 /** Puts ROW aside, whose value is a root. Not after large_rows_next. KV_IO. */
-MUST_USE enum kv_status large_rows_add(struct large_rows *l, const struct row *row, struct error *err);
+enum kv_status large_rows_add(struct large_rows *l, const struct row *row, struct error *err);
 
 /** The next part, or a report of damage. KV_NOT_FOUND: there are no more. Any other error is final. */
-MUST_USE enum kv_status large_rows_next(struct large_rows *l, struct row *row, struct error *err);
+enum kv_status large_rows_next(struct large_rows *l, struct row *row, struct error *err);
 
 /** NULL is allowed. */
 void large_rows_free(struct large_rows *l);

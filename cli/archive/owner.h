@@ -16,14 +16,13 @@
  * Makes A the archive of IDENTITY's cluster, and proves that the storage lets this process write, unless it is full. If the archive has
  * an identity, IDENTITY gets it, and otherwise is stored. No other thread may use A meanwhile.
  */
-MUST_USE enum kv_status owner_take(struct archive *a, struct archive_identity *identity, struct error *err);
+enum kv_status owner_take(struct archive *a, struct archive_identity *identity, struct error *err);
 
 /** Reads the identity of an archive that has an owner. */
-MUST_USE enum kv_status owner_check(const struct archive *a, struct archive_identity *ret, struct error *err);
+enum kv_status owner_check(const struct archive *a, struct archive_identity *ret, struct error *err);
 
 /** Looks for another cluster's among MARKS. Damaged marks are no error. */
-MUST_USE enum kv_status owner_check_marks(const struct archive *a, const struct mark_list *marks,
-					  struct error *err);
+enum kv_status owner_check_marks(const struct archive *a, const struct mark_list *marks, struct error *err);
 
 /** Replaces OUT with the object MANIFEST_IDENTITY. */
 void owner_wrap(const struct archive *a, const struct archive_identity *identity, struct buf *out);

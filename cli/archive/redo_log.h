@@ -40,12 +40,12 @@ struct redo_log {
 };
 
 /** The store has no other log. CHUNK is not empty. */
-MUST_USE enum kv_status redo_log_append(struct redo_log *log, struct slice chunk);
+enum kv_status redo_log_append(struct redo_log *log, struct slice chunk);
 
 /** Commits and settles the log. It does nothing without chunks. */
-MUST_USE enum kv_status redo_log_commit(struct redo_log *log);
+enum kv_status redo_log_commit(struct redo_log *log);
 
 /** Applies the store's log if it is committed, and then removes it. */
-MUST_USE enum kv_status redo_log_settle(struct redo_log *log);
+enum kv_status redo_log_settle(struct redo_log *log);
 
 #endif

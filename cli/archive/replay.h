@@ -22,7 +22,7 @@ struct replay *replay_new(const struct archive *a, const struct segment_list *se
 			  size_t memory);
 
 /** The next row, in no order. KV_NOT_FOUND: there are no more. Any other error is final; a missing object is KV_CORRUPT. */
-MUST_USE enum kv_status replay_next(struct replay *r, struct row *row, struct error *err);
+enum kv_status replay_next(struct replay *r, struct row *row, struct error *err);
 
 /** Runs in replay_next at the end of each pass. An error ends the replay. */
 typedef enum kv_status replay_sweep_fn(void *arg, const struct replay *r, struct error *err);

@@ -27,9 +27,8 @@ bool tree_check_applies(struct slice segment);
  * Moves on to MARK, and sets *RET_WHOLE. Appends a text to the array PROBLEMS for each collection that has become damaged.
  * The errors are those of reading the archive; the next call then starts from a base.
  */
-MUST_USE enum kv_status tree_check_mark(struct tree_check *t, const struct archive *a,
-					const struct archive_mark *mark, json_t *problems, bool *ret_whole,
-					struct error *err);
+enum kv_status tree_check_mark(struct tree_check *t, const struct archive *a, const struct archive_mark *mark,
+			       json_t *problems, bool *ret_whole, struct error *err);
 
 /** Leaves a zeroed struct. */
 void tree_check_release(struct tree_check *t);

@@ -46,7 +46,7 @@ uint64_t zipf_draw(const struct zipf *z, struct rng *rng)
 		double y = z->area_last + unit * (z->area_first - z->area_last);
 		double x = area_inverse(z, y);
 		double rank = floor(x + 0.5);
-		rank = rank < 1 ? 1 : rank > (double)z->count ? (double)z->count : rank;
+		rank = rank<1 ? 1 : rank>(double) z->count ? (double)z->count : rank;
 		if (rank - x <= z->certain || y >= area(z, rank + 0.5) - curve(z, rank))
 			return (uint64_t)rank - 1;
 	}

@@ -18,7 +18,7 @@ struct region_view {
 };
 
 /** Errors as for kv_nodes. Release the view in any case. */
-MUST_USE enum kv_status region_view_read(struct ctl *ctl, struct region_view *view, struct kv_error *err);
+enum kv_status region_view_read(struct ctl *ctl, struct region_view *view, struct kv_error *err);
 
 /** Fits CLEANUP. */
 void region_view_release(struct region_view *view);

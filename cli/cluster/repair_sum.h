@@ -23,7 +23,7 @@ static inline bool repair_includes(const struct kv_node *node)
 }
 
 /** Asks every core of NODE, which may also be told to begin comparing. */
-MUST_USE enum kv_status repair_ask_node(struct ctl *ctl, const struct kv_node *node, enum kv_repair_what what,
-					struct repair_sum *ret, struct kv_error *err);
+enum kv_status repair_ask_node(struct ctl *ctl, const struct kv_node *node, enum kv_repair_what what,
+			       struct repair_sum *ret, struct kv_error *err);
 
 #endif

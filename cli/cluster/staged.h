@@ -17,7 +17,7 @@ struct staged {
 };
 
 /** Replaces the contents of S, from a map that is no older than EPOCH. KV_UNAVAILABLE: no such map arrived in time. */
-MUST_USE enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, struct kv_error *err);
+enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, struct kv_error *err);
 
 /** Fits CLEANUP. */
 void staged_release(struct staged *s);

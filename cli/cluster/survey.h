@@ -29,7 +29,7 @@ struct survey {
  *
  * If a node does not answer although others see it as up, this waits until they would have noticed its failure.
  */
-MUST_USE enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err);
+enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */
 void survey_release(struct survey *s);

@@ -12,15 +12,15 @@
 static inline bool survey_is_member(const struct kv_node *node) { return node->state != KV_NODE_REMOVED; }
 
 /** Judges S. NODES has room for each node of it, zeroed, and lives as long as RET. */
-MUST_USE enum kv_status survey_health(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
-				      struct cluster_health *ret, struct kv_error *err);
+enum kv_status survey_health(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
+			     struct cluster_health *ret, struct kv_error *err);
 
 /** Of status and health: 0 if every key has a majority, otherwise 5 (unavailable). */
 int survey_exit_code(enum cluster_state state);
 
 /** As survey_health, and counts the partitions that need STOPPING, which is one of NODES. */
-MUST_USE enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
-					       const struct node_health *stopping, struct cluster_health *ret,
-					       struct kv_error *err);
+enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
+				      const struct node_health *stopping, struct cluster_health *ret,
+				      struct kv_error *err);
 
 #endif

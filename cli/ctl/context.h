@@ -41,10 +41,10 @@ struct contexts {
 char **context_text(struct context *context, enum flag flag);
 
 /** Reads the file; no file is no contexts. KV_IO; KV_INVALID: with the line and what is wrong there. */
-MUST_USE enum kv_status contexts_load(struct contexts *ret, struct error *err);
+enum kv_status contexts_load(struct contexts *ret, struct error *err);
 
 /** Replaces the file, which only its owner may read, at once or not at all; makes its directory. KV_IO. */
-MUST_USE enum kv_status contexts_save(const struct contexts *contexts, struct error *err);
+enum kv_status contexts_save(const struct contexts *contexts, struct error *err);
 
 void contexts_release(struct contexts *contexts);
 

@@ -112,7 +112,7 @@ uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code);
 bool ctl_names_node(const char *name, const struct kv_node *node);
 
 /** Replaces the name in --bucket, if there is one, with its number, and sets ctl->policy. The client is open. KV_NOT_FOUND leaves ERR as it is. */
-MUST_USE enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err);
+enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err);
 
 static inline struct kv_slice ctl_slice(struct slice s) { return kv_slice_of(s.data, s.size); }
 static inline struct slice ctl_bytes(struct kv_slice s) { return slice_of(s.data, s.size); }

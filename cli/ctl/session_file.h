@@ -13,9 +13,9 @@
 #include "base/status.h"
 
 /** Adds what the file has to SESSION; no file, or an empty one, has nothing. KV_IO; KV_INVALID: it holds no session. */
-MUST_USE enum kv_status session_file_load(const char *path, struct kv_session *session, struct error *err);
+enum kv_status session_file_load(const char *path, struct kv_session *session, struct error *err);
 
 /** Adds what SESSION saw to the file, and makes one for its owner alone if there is none. Errors as above. */
-MUST_USE enum kv_status session_file_save(const char *path, struct kv_session *session, struct error *err);
+enum kv_status session_file_save(const char *path, struct kv_session *session, struct error *err);
 
 #endif

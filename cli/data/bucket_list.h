@@ -26,6 +26,6 @@ bool bucket_list_may_have_ttl(struct bucket_list *list, const struct ctl *ctl, u
 void bucket_list_release(struct bucket_list *list);
 
 /** Looks for any key of BUCKET with a strong scan. KV_NOT_FOUND: it is empty. ERR may be NULL. */
-MUST_USE enum kv_status bucket_list_find_key(struct ctl *ctl, uint32_t bucket, struct kv_error *err);
+enum kv_status bucket_list_find_key(struct ctl *ctl, uint32_t bucket, struct kv_error *err);
 
 #endif

@@ -10,9 +10,9 @@
 #include "base/status.h"
 
 /** Appends the cursor to OUT, or nothing if the file does not exist. KV_IO, KV_INVALID. */
-MUST_USE enum kv_status cursor_file_load(const char *path, struct buf *out, struct error *err);
+enum kv_status cursor_file_load(const char *path, struct buf *out, struct error *err);
 
 /** KV_IO; the file is then unchanged. */
-MUST_USE enum kv_status cursor_file_save(const char *path, struct slice cursor, struct error *err);
+enum kv_status cursor_file_save(const char *path, struct slice cursor, struct error *err);
 
 #endif

@@ -26,7 +26,7 @@ struct item_sender {
 };
 
 /** ITEMS are encoded one after another, without a header. The errors of kv_command. KV_CLOSED: Ctrl-C. */
-MUST_USE enum kv_status item_sender_send(struct item_sender *s, enum item_action action, struct slice items,
-					 struct kv_error *err);
+enum kv_status item_sender_send(struct item_sender *s, enum item_action action, struct slice items,
+				struct kv_error *err);
 
 #endif

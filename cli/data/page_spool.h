@@ -29,8 +29,8 @@ struct page_spool {
 void page_spool_release(struct page_spool *spool);
 
 /** Stores BYTES, which are not empty, in place of any page with REF's tree and number. KV_IO. */
-MUST_USE enum kv_status page_spool_put(struct page_spool *spool, const struct coll_ref *ref, struct slice bytes,
-				       struct error *err);
+enum kv_status page_spool_put(struct page_spool *spool, const struct coll_ref *ref, struct slice bytes,
+			      struct error *err);
 
 /** The page with REF's tree, number and stamp, or NULL. */
 struct spooled_page *page_spool_find(const struct page_spool *spool, const struct coll_ref *ref);

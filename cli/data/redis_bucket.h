@@ -15,20 +15,19 @@ enum {
 void redis_bucket_name(struct ctl *ctl, struct buf *ret);
 
 /** That of --bucket, or else the bucket behind DATABASE. The errors of kv_bucket_find. The client is open. */
-MUST_USE enum kv_status redis_bucket_find(struct ctl *ctl, uint32_t database, uint32_t *ret, struct kv_error *err);
+enum kv_status redis_bucket_find(struct ctl *ctl, uint32_t database, uint32_t *ret, struct kv_error *err);
 
 /**
  * The same, but it names the bucket on standard error, and creates a missing one as the port would. The object CHOSEN remembers the
  * buckets by the numbers of their databases. KV_REFUSED: another database has the same one.
  */
-MUST_USE enum kv_status redis_bucket_choose(struct ctl *ctl, json_t *chosen, uint32_t database, uint32_t *ret,
-					    struct kv_error *err);
+enum kv_status redis_bucket_choose(struct ctl *ctl, json_t *chosen, uint32_t database, uint32_t *ret,
+				   struct kv_error *err);
 
 void redis_bucket_forget(json_t *chosen, uint32_t database);
 
 /** Opens a strong scan of the keys of BUCKET, without their values. */
-MUST_USE enum kv_status redis_bucket_scan(struct ctl *ctl, uint32_t bucket, struct kv_scan **ret,
-					  struct kv_error *err);
+enum kv_status redis_bucket_scan(struct ctl *ctl, uint32_t bucket, struct kv_scan **ret, struct kv_error *err);
 
 /** Why no bucket can hold this KEY of Redis (static storage), or NULL. */
 const char *redis_bucket_key_flaw(struct slice key);

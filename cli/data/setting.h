@@ -6,9 +6,9 @@
 #include "cli/ctl/ctl.h"
 
 /** Appends its value to OUT. KV_NOT_FOUND: the node has no such setting. */
-MUST_USE enum kv_status setting_read(struct ctl *ctl, const char *name, struct buf *out, struct kv_error *err);
+enum kv_status setting_read(struct ctl *ctl, const char *name, struct buf *out, struct kv_error *err);
 
 /** limits.value_size, in bytes. */
-MUST_USE enum kv_status setting_value_size(struct ctl *ctl, uint64_t *ret, struct kv_error *err);
+enum kv_status setting_value_size(struct ctl *ctl, uint64_t *ret, struct kv_error *err);
 
 #endif

@@ -32,13 +32,12 @@ struct snapshot {
  * The errors of kv_get. KV_CONFLICT: no round was complete. KV_CHECK_FAILED: a page is lost. KV_CLOSED: Ctrl-C. KV_IO.
  * S is to be released in any case.
  */
-MUST_USE enum kv_status snapshot_take(struct snapshot *s, struct kv_client *client,
-				      const struct kv_options *options, struct kv_slice key, struct error *err);
+enum kv_status snapshot_take(struct snapshot *s, struct kv_client *client, const struct kv_options *options,
+			     struct kv_slice key, struct error *err);
 
 /** After KV_CHECK_FAILED from a thorough snapshot: makes `parts` read the items that are left. KV_CONFLICT: the pages have changed. */
-MUST_USE enum kv_status snapshot_salvage(struct snapshot *s, struct kv_client *client,
-					 const struct kv_options *options, struct kv_slice key,
-					 struct coll_salvage *ret, struct error *err);
+enum kv_status snapshot_salvage(struct snapshot *s, struct kv_client *client, const struct kv_options *options,
+				struct kv_slice key, struct coll_salvage *ret, struct error *err);
 
 /** Fits CLEANUP. */
 void snapshot_release(struct snapshot *s);

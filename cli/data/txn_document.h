@@ -47,7 +47,7 @@ struct txn_document {
 };
 
 /** Reads TEXT into an empty DOCUMENT, which is to be released after an error too. KV_INVALID, KV_TOO_LARGE. */
-MUST_USE enum kv_status txn_document_parse(struct slice text, struct txn_document *document, struct error *err);
+enum kv_status txn_document_parse(struct slice text, struct txn_document *document, struct error *err);
 
 /** Fits CLEANUP. */
 void txn_document_release(struct txn_document *document);

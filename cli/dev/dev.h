@@ -34,13 +34,13 @@ int dev_fail(const struct dev *dev, const struct error *err);
 struct dev_node *dev_find_node(struct dev *dev, const char *name);
 
 /** Sets the next node up, as the last of nodes. REGION may be empty. KV_IO. */
-MUST_USE enum kv_status dev_create_node(struct dev *dev, const char *region, struct error *err);
+enum kv_status dev_create_node(struct dev *dev, const char *region, struct error *err);
 
 /** NODE, one of nodes, has left: marks its directory and takes it off the list. KV_IO. */
-MUST_USE enum kv_status dev_drop_node(struct dev *dev, struct dev_node *node, struct error *err);
+enum kv_status dev_drop_node(struct dev *dev, struct dev_node *node, struct error *err);
 
 /** Starts what does not run, and waits until all have their addresses. */
-MUST_USE enum kv_status dev_start_nodes(struct dev *dev, struct error *err);
+enum kv_status dev_start_nodes(struct dev *dev, struct error *err);
 
 /** What to find out from a node by asking it. */
 struct dev_question {
@@ -51,13 +51,13 @@ struct dev_question {
 };
 
 /** Waits until the node has told its addresses; until it answers. KV_IO: its process ended; KV_DEADLINE. */
-MUST_USE enum kv_status dev_wait_addresses(struct dev_node *node, struct error *err);
-MUST_USE enum kv_status dev_wait_answer(struct dev_node *node, struct dev_question *question, struct error *err);
+enum kv_status dev_wait_addresses(struct dev_node *node, struct error *err);
+enum kv_status dev_wait_answer(struct dev_node *node, struct dev_question *question, struct error *err);
 
 /** True when none of COUNT nodes runs, within the time. */
 MUST_USE bool dev_wait_stopped(struct dev_node *nodes, unsigned count, usec_t timeout_us);
 
 /** Writes DIR/endpoints and appends the same to ENDPOINTS. KV_IO. */
-MUST_USE enum kv_status dev_write_endpoints(const struct dev *dev, struct buf *endpoints, struct error *err);
+enum kv_status dev_write_endpoints(const struct dev *dev, struct buf *endpoints, struct error *err);
 
 #endif

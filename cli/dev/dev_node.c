@@ -236,7 +236,7 @@ static void advertise_relay(const struct relay *relay)
 /** In the child: becomes kvd. Tells errno through REPORT if it cannot. */
 NORETURN static void become_kvd(const char *kvd, const char *config, const char *log, int report)
 {
-	char *const arguments[] = {(char *)(uintptr_t) "kvd", (char *)(uintptr_t) "--config",
+	char *const arguments[] = {(char *)(uintptr_t)"kvd", (char *)(uintptr_t)"--config",
 				   (char *)(uintptr_t)config, NULL};
 	int in = open("/dev/null", O_RDONLY), out = open(log, O_WRONLY | O_CREAT | O_APPEND, 0644);
 	enable_redis(config);

@@ -33,11 +33,11 @@ bool dev_node_exists(const struct dev_node *node);
 
 /** True if it has left its cluster for ever; marks that. KV_IO. */
 bool dev_node_has_left(const struct dev_node *node);
-MUST_USE enum kv_status dev_node_mark_left(const struct dev_node *node, struct error *err);
+enum kv_status dev_node_mark_left(const struct dev_node *node, struct error *err);
 
 /** Creates the directory and the configuration, which MORE, whole lines, are part of. REGION may be empty. KV_IO. */
-MUST_USE enum kv_status dev_node_create(const struct dev_node *node, const char *region, struct slice more,
-					struct error *err);
+enum kv_status dev_node_create(const struct dev_node *node, const char *region, struct slice more,
+			       struct error *err);
 
 /** The region in its configuration. False, and empty, if it has none. */
 bool dev_node_region(const struct dev_node *node, char ret[REGION_NAME_SIZE_MAX + 1]);
@@ -55,7 +55,7 @@ pid_t dev_node_pid(const struct dev_node *node);
 bool dev_node_holds_store(const struct dev_node *node);
 
 /** Starts KVD, detached from the terminal. KV_IO. */
-MUST_USE enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct error *err);
+enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct error *err);
 
 /** True if the process that dev_node_start started has ended; its last words are in ERR. */
 bool dev_node_has_failed(struct dev_node *node, struct error *err);
@@ -78,9 +78,9 @@ MUST_USE bool dev_node_port(const struct dev_node *node, const char *name, char 
 MUST_USE bool dev_read_file(const char *dir, const char *name, struct buf *ret);
 
 /** Replaces DIR/NAME by TEXT as a whole. KV_IO. */
-MUST_USE enum kv_status dev_write_file(const char *dir, const char *name, struct slice text, struct error *err);
+enum kv_status dev_write_file(const char *dir, const char *name, struct slice text, struct error *err);
 
 /** Finds kvd: $KVD, beside kvctl, in PATH. KV_NOT_FOUND. */
-MUST_USE enum kv_status dev_find_kvd(char ret[DEV_PATH_SIZE], struct error *err);
+enum kv_status dev_find_kvd(char ret[DEV_PATH_SIZE], struct error *err);
 
 #endif

@@ -38,7 +38,7 @@ struct relay {
 };
 
 /** Opens NODE's listeners if its cluster has round trips, and notes their addresses in its directory. KV_IO. */
-MUST_USE enum kv_status relay_open(const struct dev_node *node, struct relay *ret, struct error *err);
+enum kv_status relay_open(const struct dev_node *node, struct relay *ret, struct error *err);
 
 /** Starts the process, detached, for NODE whose process is PID, if there is one. Closes the listeners here. */
 void relay_start(struct relay *relay, const struct dev_node *node, pid_t pid);

@@ -38,7 +38,7 @@ struct checkup {
 };
 
 /** Takes a second or two. Errors are those of survey_take. */
-MUST_USE enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_error *err);
+enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_error *err);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */
 void checkup_release(struct checkup *c);

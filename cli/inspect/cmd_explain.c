@@ -315,9 +315,9 @@ static json_t *document(const struct inquiry *q, const struct explain *x, const 
 
 static void print_words(const struct explain *x, const char *words, const struct buf *notes)
 {
-	static const char *const colors[] = {
-		[EXPLAIN_AGREE] = "32",  [EXPLAIN_NOWHERE] = "33",     [EXPLAIN_PARTIAL] = "33",
-		[EXPLAIN_BEHIND] = "33", [EXPLAIN_NO_MAJORITY] = "31", [EXPLAIN_DAMAGED] = "31"};
+	static const char *const colors[] = {[EXPLAIN_AGREE] = "32",       [EXPLAIN_NOWHERE] = "33",
+					     [EXPLAIN_PARTIAL] = "33",     [EXPLAIN_BEHIND] = "33",
+					     [EXPLAIN_NO_MAJORITY] = "31", [EXPLAIN_DAMAGED] = "31"};
 	output_colored(colors[x->state], words);
 	putchar('\n');
 	if (notes->size > 0)

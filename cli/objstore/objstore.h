@@ -46,31 +46,30 @@ struct objstore {
 };
 
 /** Makes no request. A request that moves no byte for STALL_MS is retried. KV_INVALID: bad URL or AWS_* variables. */
-MUST_USE enum kv_status objstore_open(const char *url, unsigned stall_ms, struct objstore **ret, struct error *err);
+enum kv_status objstore_open(const char *url, unsigned stall_ms, struct objstore **ret, struct error *err);
 
 /** NULL is allowed. */
 void objstore_close(struct objstore *s);
 
 /** KV_NO_SPACE: the storage is full. */
-MUST_USE enum kv_status objstore_put(struct objstore *s, const char *name, struct slice bytes, struct error *err);
+enum kv_status objstore_put(struct objstore *s, const char *name, struct slice bytes, struct error *err);
 
 /**
  * A put that leaves an existing object as it is. That is no error, since it may be from an attempt whose response was lost: read the
  * object to learn who won. Storage without conditional writes replaces it.
  */
-MUST_USE enum kv_status objstore_create(struct objstore *s, const char *name, struct slice bytes,
-					struct error *err);
+enum kv_status objstore_create(struct objstore *s, const char *name, struct slice bytes, struct error *err);
 
 /** Replaces the content of OUT. KV_NOT_FOUND. KV_CORRUPT: the object is larger than SIZE_MAX. */
-MUST_USE enum kv_status objstore_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,
-				     struct error *err);
+enum kv_status objstore_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,
+			    struct error *err);
 
 /** Replaces the content of OUT, in the order of the names. Objects with other kinds of names are left out. */
-MUST_USE enum kv_status objstore_list(struct objstore *s, const struct objstore_range *range,
-				      struct objstore_listing *out, struct error *err);
+enum kv_status objstore_list(struct objstore *s, const struct objstore_range *range, struct objstore_listing *out,
+			     struct error *err);
 
 /** An object that does not exist is no error. */
-MUST_USE enum kv_status objstore_delete(struct objstore *s, const char *name, struct error *err);
+enum kv_status objstore_delete(struct objstore *s, const char *name, struct error *err);
 
 /** Fits CLEANUP. */
 void objstore_listing_release(struct objstore_listing *listing);
@@ -81,10 +80,9 @@ void objstore_listing_release(struct objstore_listing *listing);
 void objstore_listing_add(struct objstore_listing *listing, const struct objstore_range *range, const char *name,
 			  uint64_t size);
 
-MUST_USE enum kv_status objstore_file_open(const char *directory, struct objstore **ret, struct error *err);
+enum kv_status objstore_file_open(const char *directory, struct objstore **ret, struct error *err);
 
 /** LOCATION is "bucket" or "bucket/prefix". */
-MUST_USE enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct objstore **ret,
-					 struct error *err);
+enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct objstore **ret, struct error *err);
 
 #endif

@@ -21,7 +21,7 @@ void s3_credentials_free(struct s3_credentials *c);
 bool s3_credentials_are_fixed(void);
 
 /** KV_INVALID: none are configured. KV_DENIED: their source refused. Otherwise it fails like s3_http_send. */
-MUST_USE enum kv_status s3_credentials_get(struct s3_credentials *c, struct s3_keys *ret, struct error *err);
+enum kv_status s3_credentials_get(struct s3_credentials *c, struct s3_keys *ret, struct error *err);
 
 /** The server has refused KEYS. True if there are others to try now. */
 bool s3_credentials_replace(struct s3_credentials *c, const struct s3_keys *keys);

@@ -37,7 +37,7 @@ struct s3_http_request {
 struct s3_http;
 
 /** KV_IO: libcurl is not installed. */
-MUST_USE enum kv_status s3_http_new(const struct s3_http_options *options, struct s3_http **ret, struct error *err);
+enum kv_status s3_http_new(const struct s3_http_options *options, struct s3_http **ret, struct error *err);
 void s3_http_free(struct s3_http *h);
 
 /**
@@ -45,9 +45,8 @@ void s3_http_free(struct s3_http *h);
  * KV_TOO_LARGE: the body exceeds the limit. KV_CLOSED: Ctrl-C. KV_IO: a certificate, the URL or a redirect is not valid.
  * Without KEYS, the request is neither signed nor redirected.
  */
-MUST_USE enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *request,
-				     const struct s3_keys *keys, struct buf *reply, long *ret_code,
-				     struct error *err);
+enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *request, const struct s3_keys *keys,
+			    struct buf *reply, long *ret_code, struct error *err);
 
 /** Percent-encodes TEXT as the canonical query of a signature does. */
 void s3_http_escape(struct buf *out, const char *text);

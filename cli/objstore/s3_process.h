@@ -10,6 +10,6 @@
  * Runs COMMAND without a shell, and appends its output to OUT. KV_INVALID: it cannot be started. KV_DENIED: it failed, or was killed
  * for exceeding a limit. KV_CLOSED: Ctrl-C. No message repeats its arguments or its output, which may be secret.
  */
-MUST_USE enum kv_status s3_process_run(const char *command, struct buf *out, struct error *err);
+enum kv_status s3_process_run(const char *command, struct buf *out, struct error *err);
 
 #endif

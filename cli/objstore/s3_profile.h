@@ -10,7 +10,7 @@
 #include "cli/text/json.h"
 
 /** Adds the settings of AWS_PROFILE, or of "default", to PROFILE. Missing files are empty. KV_INVALID: a file cannot be read. */
-MUST_USE enum kv_status s3_profile_load(json_t *profile, struct error *err);
+enum kv_status s3_profile_load(json_t *profile, struct error *err);
 
 /** The first that is not empty of two variables, or NULL. SECOND may be NULL. */
 const char *s3_profile_variable(const char *first, const char *second);

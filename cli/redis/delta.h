@@ -39,16 +39,16 @@ struct delta {
 };
 
 /** Adds the next part of the wanted collection, a plain value. KV_IO. */
-MUST_USE enum kv_status delta_add(struct delta *d, struct slice part, struct error *err);
+enum kv_status delta_add(struct delta *d, struct slice part, struct error *err);
 
 /** Reads the key, which may be absent. The errors of snapshot_take. */
-MUST_USE enum kv_status delta_compare(struct delta *d, struct error *err);
+enum kv_status delta_compare(struct delta *d, struct error *err);
 
 /** If `can_patch`. It takes several commands and keeps the TTL. After an error, one of kv_command, some may be applied. */
-MUST_USE enum kv_status delta_patch(struct delta *d, struct error *err);
+enum kv_status delta_patch(struct delta *d, struct error *err);
 
 /** Makes the part of the wanted collection after ROW's the value of ROW. KV_IO. */
-MUST_USE enum kv_status delta_next_part(const struct delta *d, struct row *row, struct error *err);
+enum kv_status delta_next_part(const struct delta *d, struct row *row, struct error *err);
 
 /** Fits CLEANUP. */
 void delta_release(struct delta *d);

@@ -21,14 +21,13 @@ enum {
 struct redis_changes;
 
 /** KV_IO. */
-MUST_USE enum kv_status redis_changes_open(const struct redis_url *url, struct redis_changes **ret,
-					   struct error *err);
+enum kv_status redis_changes_open(const struct redis_url *url, struct redis_changes **ret, struct error *err);
 
 /**
  * Waits for all changes made before this call, and returns those that no earlier call has. The caller owns *RET_KEYS, an object whose
  * keys are the names. It is NULL if any key may have changed, as after FLUSHDB. KV_IO: the connection is lost, and changes with it.
  */
-MUST_USE enum kv_status redis_changes_take(struct redis_changes *c, json_t **ret_keys, struct error *err);
+enum kv_status redis_changes_take(struct redis_changes *c, json_t **ret_keys, struct error *err);
 
 /** NULL is allowed. */
 void redis_changes_free(struct redis_changes *c);

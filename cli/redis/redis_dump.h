@@ -24,7 +24,7 @@ bool redis_dump_is(int fd);
  * Waits until a server has read the file FD. KV_UNSUPPORTED: none is installed. KV_INVALID: none can read it. KV_CLOSED: Ctrl-C. KV_IO.
  * DUMP is to be released in any case.
  */
-MUST_USE enum kv_status redis_dump_serve(struct redis_dump *dump, int fd, struct error *err);
+enum kv_status redis_dump_serve(struct redis_dump *dump, int fd, struct error *err);
 
 /** Ends the server and removes its directory. Fits CLEANUP. */
 void redis_dump_release(struct redis_dump *dump);

@@ -30,11 +30,11 @@ struct redis_groups {
  * Asks for the stream KEY, and reads the reply up to the header of its array of entries, which the caller takes next. No other reply may
  * be outstanding. KV_NOT_FOUND: the key is gone. KV_UNSUPPORTED: Redis has refused, as version 5 does. KV_IO.
  */
-MUST_USE enum kv_status redis_groups_begin(struct redis_groups *g, struct redis_link *link, struct slice key,
-					   struct error *err);
+enum kv_status redis_groups_begin(struct redis_groups *g, struct redis_link *link, struct slice key,
+				  struct error *err);
 
 /** Reads the rest of the reply, once the caller has taken the entries. KV_IO. */
-MUST_USE enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link, struct error *err);
+enum kv_status redis_groups_end(struct redis_groups *g, struct redis_link *link, struct error *err);
 
 /** Gives the LAST_PART of a stream its counters, if it has lost entries and has no control items. */
 void redis_groups_complete(const struct redis_groups *g, struct buf *last_part);

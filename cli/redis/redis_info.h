@@ -23,7 +23,7 @@ struct redis_info {
 };
 
 /** Replaces INFO. No reply is outstanding. KV_IO. */
-MUST_USE enum kv_status redis_info_read(struct redis_info *info, struct redis_link *link, struct error *err);
+enum kv_status redis_info_read(struct redis_info *info, struct redis_link *link, struct error *err);
 
 void redis_info_release(struct redis_info *info);
 

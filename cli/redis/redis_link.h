@@ -24,7 +24,7 @@ struct redis_link {
 };
 
 /** Connects and logs in. Without a password in URL, that in REDISCLI_AUTH is used. LINK is to be released in any case. */
-MUST_USE enum kv_status redis_link_open(struct redis_link *link, const struct redis_url *url, struct error *err);
+enum kv_status redis_link_open(struct redis_link *link, const struct redis_url *url, struct error *err);
 
 static inline bool redis_link_is_open(const struct redis_link *link) { return link->context != NULL; }
 
@@ -38,14 +38,14 @@ void redis_link_cut(const struct redis_link *link);
 void redis_link_ask(struct redis_link *link, const char *format, ...);
 
 /** Reads the next reply, whatever it is. */
-MUST_USE enum kv_status redis_link_receive(struct redis_link *link, redisReply **ret, struct error *err);
+enum kv_status redis_link_receive(struct redis_link *link, redisReply **ret, struct error *err);
 
 /** Reads the reply to COMMAND, which must have TYPE. *RET is to be released in any case; RET may be NULL. */
-MUST_USE enum kv_status redis_link_expect(struct redis_link *link, const char *command, int type, redisReply **ret,
-					  struct error *err);
+enum kv_status redis_link_expect(struct redis_link *link, const char *command, int type, redisReply **ret,
+				 struct error *err);
 
 /** Takes the first line of the only outstanding reply, without its end. Each element of an array then arrives as a reply. */
-MUST_USE enum kv_status redis_link_take_header(struct redis_link *link, struct buf *line, struct error *err);
+enum kv_status redis_link_take_header(struct redis_link *link, struct buf *line, struct error *err);
 
 /** Fits CLEANUP. */
 static inline void redis_reply_release(redisReply **reply) { freeReplyObject(TAKE_PTR(*reply)); }

@@ -57,27 +57,25 @@ struct redis_source {
 };
 
 /** KV_IO, also for a replica that has not synced. SOURCE is to be released in any case. */
-MUST_USE enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url,
-					  struct error *err);
+enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url, struct error *err);
 
 /** Fits CLEANUP. */
 void redis_source_release(struct redis_source *source);
 
 /** Reads `info` again, between two passes. KV_IO. */
-MUST_USE enum kv_status redis_source_refresh(struct redis_source *source, struct error *err);
+enum kv_status redis_source_refresh(struct redis_source *source, struct error *err);
 
 /**
  * Begins a pass over DATABASE, once the last one has ended. KEYS is NULL for all, or a borrowed object whose keys are to be read. Each
  * of those that is absent, or has a type that kvd lacks, gives a tombstone. KV_IO.
  */
-MUST_USE enum kv_status redis_source_begin(struct redis_source *source, uint32_t database, json_t *keys,
-					   struct error *err);
+enum kv_status redis_source_begin(struct redis_source *source, uint32_t database, json_t *keys, struct error *err);
 
 /**
  * The next row, with expires_ms on this machine's clock. KV_NOT_FOUND: there are no more, or Ctrl-C. KV_INVALID: this value is
  * too large, and the next call continues after it. KV_IO: reading cannot continue.
  */
-MUST_USE enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err);
+enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err);
 
 /** KV_INVALID, with the start of KEY before WHY. */
 enum kv_status redis_source_blame(struct slice key, const char *why, struct error *err);

@@ -42,7 +42,7 @@ struct redis_sync {
  * A pass over KEYS, as in redis_source_begin. Failed writes are the writer's to report. KV_CLOSED: Ctrl-C. After any error, the source
  * must be opened again.
  */
-MUST_USE enum kv_status redis_sync_run(struct redis_sync *s, uint32_t database, uint32_t bucket, json_t *keys,
-				       struct error *err);
+enum kv_status redis_sync_run(struct redis_sync *s, uint32_t database, uint32_t bucket, json_t *keys,
+			      struct error *err);
 
 #endif

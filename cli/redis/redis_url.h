@@ -25,7 +25,7 @@ struct redis_url {
 bool redis_url_is(const char *text);
 
 /** Fills the zeroed RET, which is to be released in any case. KV_INVALID; the message never quotes TEXT. */
-MUST_USE enum kv_status redis_url_parse(const char *text, struct redis_url *ret, struct error *err);
+enum kv_status redis_url_parse(const char *text, struct redis_url *ret, struct error *err);
 
 /** Fits CLEANUP. */
 void redis_url_release(struct redis_url *url);

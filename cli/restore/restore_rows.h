@@ -28,7 +28,7 @@ struct restore_rows {
  * Sends the rows that --bucket and --prefix select, using only `read`, `measure`, `pieces_read` and `put_aside` of SOURCE. KV_NOT_FOUND: all were read. KV_OK: it
  * stopped for Ctrl-C or a failed write. Any other status is the source's, and WHY explains it.
  */
-MUST_USE enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl,
-					  const struct restore_source *source, struct error *why);
+enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const struct restore_source *source,
+				 struct error *why);
 
 #endif

@@ -41,7 +41,7 @@ void restore_sample_encode(const struct restore_sample *sample, size_t room, str
 void restore_sample_merge(struct restore_sample *sample, struct slice encoded);
 
 /** Reads each key strongly. KV_NOT_FOUND, with *RET_BUCKET: one is gone before its time. Otherwise the status of a failed read. */
-MUST_USE enum kv_status restore_sample_check(const struct restore_sample *sample, struct ctl *ctl,
-					     uint32_t *ret_bucket, struct kv_error *err);
+enum kv_status restore_sample_check(const struct restore_sample *sample, struct ctl *ctl, uint32_t *ret_bucket,
+				    struct kv_error *err);
 
 #endif

@@ -27,16 +27,15 @@ static inline bool folder_is_good(const struct folder *f) { return f->err.status
 void folder_put(struct folder *f, const char *place, const char *name, struct slice text, mode_t mode);
 
 /** KV_REFUSED: PATH exists. KV_IO. Or the caller's failure. */
-MUST_USE enum kv_status folder_commit(struct folder *f, struct error *err);
+enum kv_status folder_commit(struct folder *f, struct error *err);
 
 /** Removes what was not committed. Fits CLEANUP. */
 void folder_release(struct folder *f);
 
 /** Appends the file DIRECTORY/NAME to OUT. KV_IO, also if it is empty or larger than 64 KiB. */
-MUST_USE enum kv_status folder_read(const char *directory, const char *name, struct buf *out, struct error *err);
+enum kv_status folder_read(const char *directory, const char *name, struct buf *out, struct error *err);
 
 /** Replaces the file DIRECTORY/NAME, at once or not at all. KV_IO. */
-MUST_USE enum kv_status folder_replace(const char *directory, const char *name, struct slice text,
-				       struct error *err);
+enum kv_status folder_replace(const char *directory, const char *name, struct slice text, struct error *err);
 
 #endif

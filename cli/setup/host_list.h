@@ -41,16 +41,16 @@ void host_append(const char *address, unsigned port, struct buf *out);
 const char *host_listen_address(const struct host *host);
 
 /** KV_INVALID: ADDRESS is no host, the list has it or its node's name already, or the list is full. */
-MUST_USE enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err);
+enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err);
 
 /** Adds the hosts of OPERAND, which is one host or "REGION=HOST,HOST". KV_INVALID as above, or for the region's name. */
-MUST_USE enum kv_status host_list_add_operand(struct host_list *list, const char *operand, struct error *err);
+enum kv_status host_list_add_operand(struct host_list *list, const char *operand, struct error *err);
 
 /**
  * Appends ",DNS:NAME" or ",IP:ADDRESS" for each of NAMES, which commas or white space separate. KV_INVALID: one is no host, or
  * there are more than SHARED_NAMES_MAX.
  */
-MUST_USE enum kv_status host_append_alt_names(const char *names, struct buf *out, struct error *err);
+enum kv_status host_append_alt_names(const char *names, struct buf *out, struct error *err);
 
 /** NULL if the list does not have it. */
 const struct host *host_list_find(const struct host_list *list, const char *address);

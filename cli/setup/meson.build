@@ -8,5 +8,3 @@ cli_sources += files(
   'regions.c',
   'site.c',
 )
-cli_sources += custom_target('deploy_script', input: 'deploy.sh', output: 'deploy_script.inc', capture: true,
-  command: [find_program('/usr/bin/python3'), '-c', 'import sys; print(*open(sys.argv[1], "rb").read(), sep=",")', '@INPUT@'])

@@ -20,11 +20,11 @@ void node_config_initial(const struct host *host, const struct site_plan *plan, 
  * separated by commas: those on which the others disagree, and the zone. KV_IO or KV_INVALID for a file that cannot be read.
  * KV_INVALID also if the others have regions and HOST has none.
  */
-MUST_USE enum kv_status node_config_like(const char *dir, const struct host *host, const struct host *others,
-					 size_t count, struct buf *out, struct buf *undecided, struct error *err);
+enum kv_status node_config_like(const char *dir, const struct host *host, const struct host *others, size_t count,
+				struct buf *out, struct buf *undecided, struct error *err);
 
 /** KV_INVALID if one of HOSTS, after the OLD_COUNT that have their files in DIR, would begin a region that differs from another only in case. */
-MUST_USE enum kv_status node_config_check_regions(const char *dir, const struct host_list *hosts, size_t old_count,
-						  struct error *err);
+enum kv_status node_config_check_regions(const char *dir, const struct host_list *hosts, size_t old_count,
+					 struct error *err);
 
 #endif

@@ -27,16 +27,16 @@ struct pki_subject {
 };
 
 /** Fills RET, which is empty, with a new CA for the cluster NAME. KV_INTERNAL. */
-MUST_USE enum kv_status pki_new_ca(const char *name, struct pki_pair *ret, struct error *err);
+enum kv_status pki_new_ca(const char *name, struct pki_pair *ret, struct error *err);
 
 /**
  * Gives PAIR a certificate for its key, and first a key if it has none. It ends no later than the CA's. KV_INVALID: a key or the CA
  * is damaged, or the CA has expired.
  */
-MUST_USE enum kv_status pki_issue(const struct pki_pair *ca, const struct pki_subject *subject,
-				  struct pki_pair *pair, struct error *err);
+enum kv_status pki_issue(const struct pki_pair *ca, const struct pki_subject *subject, struct pki_pair *pair,
+			 struct error *err);
 
 /** 256 random bits as a line of hexadecimal digits. KV_INTERNAL. */
-MUST_USE enum kv_status pki_new_secret(struct buf *out, struct error *err);
+enum kv_status pki_new_secret(struct buf *out, struct error *err);
 
 #endif

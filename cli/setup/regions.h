@@ -8,7 +8,7 @@
 #include "cli/setup/site.h"
 
 /** KV_INVALID, with the reason in ERR, if the nodes of PLAN would refuse its layout. PLAN has a host. */
-MUST_USE enum kv_status regions_check_plan(const struct site_plan *plan, struct error *err);
+enum kv_status regions_check_plan(const struct site_plan *plan, struct error *err);
 
 /** Appends the layout that the nodes will form, or nothing without regions. PLAN has passed that check. */
 void regions_append_layout(const struct site_plan *plan, struct buf *out);

@@ -17,7 +17,7 @@
 enum { PRIVATE = 0600, PROGRAM = 0700 };
 
 static const unsigned char deploy_script[] = {
-#include "cli/setup/deploy_script.inc"
+#embed "deploy.sh"
 };
 
 static const char users_script[] =

@@ -22,36 +22,36 @@ struct site_plan {
 	const char *shared_names;      /* in every node's certificate, separated by commas; may be empty */
 };
 
-MUST_USE enum kv_status site_create(const char *dir, const struct site_plan *plan, struct error *err);
+enum kv_status site_create(const char *dir, const struct site_plan *plan, struct error *err);
 
 /** Fills RET, which is empty, with the hosts that have a folder in DIR, in order of their names. */
-MUST_USE enum kv_status site_hosts(const char *dir, struct host_list *ret, struct error *err);
+enum kv_status site_hosts(const char *dir, struct host_list *ret, struct error *err);
 
 /**
  * Writes the folder of HOST, one of ALL, whose node then waits to be added. It is configured like the first OLD_COUNT of them;
  * see node_config_like for UNDECIDED.
  */
-MUST_USE enum kv_status site_add_node(const char *dir, const struct host *host, const struct host_list *all,
-				      size_t old_count, struct buf *undecided, struct error *err);
+enum kv_status site_add_node(const char *dir, const struct host *host, const struct host_list *all,
+			     size_t old_count, struct buf *undecided, struct error *err);
 
 /** Replaces the names that all nodes' certificates get from now on. KV_INVALID: one is no host. */
-MUST_USE enum kv_status site_share_names(const char *dir, const char *names, struct error *err);
+enum kv_status site_share_names(const char *dir, const char *names, struct error *err);
 
 /** True if the user NAME is safe in a path and in a certificate. */
 bool site_name_is_good(const char *name);
 
 /** Writes the folder of the client that logs in as USER, which is such a name. */
-MUST_USE enum kv_status site_add_client(const char *dir, const char *user, struct error *err);
+enum kv_status site_add_client(const char *dir, const char *user, struct error *err);
 
 /** Replace a certificate with a new one for the same key. */
-MUST_USE enum kv_status site_renew_node(const char *dir, const struct host *host, const struct host_list *all,
-					struct error *err);
-MUST_USE enum kv_status site_renew_client(const char *dir, const char *user, struct error *err);
+enum kv_status site_renew_node(const char *dir, const struct host *host, const struct host_list *all,
+			       struct error *err);
+enum kv_status site_renew_client(const char *dir, const char *user, struct error *err);
 
 /** Gives DIR this release's deploy script. One that differs is kept as deploy.old. */
-MUST_USE enum kv_status site_renew_script(const char *dir, bool *ret_replaced, struct error *err);
+enum kv_status site_renew_script(const char *dir, bool *ret_replaced, struct error *err);
 
 /** Renews the certificates of all clients. */
-MUST_USE enum kv_status site_renew_clients(const char *dir, struct error *err);
+enum kv_status site_renew_clients(const char *dir, struct error *err);
 
 #endif

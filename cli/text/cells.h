@@ -11,7 +11,7 @@
 #define CELLS_ESCAPES_ADVICE "--escapes yes reads \\\" as a quote, as Cassandra writes it"
 
 /** Reads the next record that has anything in it into table->record. Results as for rows_read. */
-MUST_USE enum kv_status cells_read(struct rows_table *table, struct rows_input *input, struct error *err);
+enum kv_status cells_read(struct rows_table *table, struct rows_input *input, struct error *err);
 
 /** The cell at PLACE, from 1; empty if there is none. */
 struct slice cells_at(const struct rows_record *record, size_t place);

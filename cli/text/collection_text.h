@@ -22,10 +22,9 @@ void collection_text_write(enum value_type type, struct slice value, struct buf 
 void collection_text_describe(enum value_type type, struct slice value, struct buf *out);
 
 /** Appends the value that TEXT stands for. KV_INVALID: it is malformed, empty or too large. */
-MUST_USE enum kv_status collection_text_read(enum value_type type, struct slice text, struct buf *out,
-					     struct error *err);
+enum kv_status collection_text_read(enum value_type type, struct slice text, struct buf *out, struct error *err);
 
 /** Adds TEXT, as coll_json_write_counters wrote it, to the STREAM that was just read. KV_INVALID. */
-MUST_USE enum kv_status collection_text_read_counters(struct slice text, struct buf *stream, struct error *err);
+enum kv_status collection_text_read_counters(struct slice text, struct buf *stream, struct error *err);
 
 #endif

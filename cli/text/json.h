@@ -26,7 +26,7 @@ void json_release(json_t **json);
  * (cli/text/json_text.h). The caller owns *RET. KV_TOO_LARGE: it has more than JSON_VALUES_MAX values. KV_INVALID: it is not
  * JSON, and *RET_WHY says why.
  */
-MUST_USE enum kv_status json_parse(struct slice text, json_t **ret, json_error_t *ret_why);
+enum kv_status json_parse(struct slice text, json_t **ret, json_error_t *ret_why);
 
 void json_set_bytes(json_t *object, const char *name, struct slice bytes);
 void json_set_text(json_t *object, const char *name, const char *text);

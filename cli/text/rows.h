@@ -75,8 +75,7 @@ const char *row_number_name(enum row_number field);
  * Sets a numeric field from TEXT (cli/text/numeral.h). For the two times, 0, -1 and null mean no expiry. The bucket may
  * also be a name. KV_INVALID.
  */
-MUST_USE enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text,
-				       struct error *err);
+enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text, struct error *err);
 
 /** True if CELL needs one more leading apostrophe in CSV: it is a formula, or a formula behind apostrophes. */
 bool rows_needs_guard(struct slice cell);

@@ -17,6 +17,6 @@
  * Sets the header, the places and the width of TABLE, whose delimiter and quotes are set. It takes nothing from INPUT.
  * KV_INVALID: a column is missing, or it or the header is ambiguous.
  */
-MUST_USE enum kv_status rows_header_read(struct rows_table *table, struct rows_input *input, struct error *err);
+enum kv_status rows_header_read(struct rows_table *table, struct rows_input *input, struct error *err);
 
 #endif

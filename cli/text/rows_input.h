@@ -85,7 +85,7 @@ struct rows_input {
  * Reads the sample from FD, which is borrowed. ENCODING is as in struct rows_options. INPUT is zeroed but for its public fields,
  * and is to be released after an error too. KV_INVALID: there is no such encoding, or the bytes are a Redis dump.
  */
-MUST_USE enum kv_status rows_input_open(struct rows_input *input, int fd, const char *encoding, struct error *err);
+enum kv_status rows_input_open(struct rows_input *input, int fd, const char *encoding, struct error *err);
 
 enum { ROWS_DUMP_MAGIC_SIZE = sizeof "REDIS0011" };
 
@@ -102,13 +102,13 @@ void rows_input_release(struct rows_input *input);
 struct slice rows_input_text(const struct rows_input *input);
 
 /** Reads more text, which may be none. Not to be called at the end. */
-MUST_USE enum kv_status rows_input_fill(struct rows_input *input, struct error *err);
+enum kv_status rows_input_fill(struct rows_input *input, struct error *err);
 
 /** Takes the first SIZE bytes of the text. They stay readable until more is read. */
 void rows_input_take(struct rows_input *input, size_t size);
 
 /** Takes the next line. It is borrowed until more is read, and lacks its newline but not a CR before that. KV_NOT_FOUND at the end. */
-MUST_USE enum kv_status rows_input_line(struct rows_input *input, struct slice *ret_line, struct error *err);
+enum kv_status rows_input_line(struct rows_input *input, struct slice *ret_line, struct error *err);
 
 /** TEXT without a leading UTF-8 byte order mark. */
 struct slice rows_without_bom(struct slice text);

@@ -118,8 +118,8 @@ static bool skip_field(struct rows_json_draft *draft, const struct rows_json_fie
 	static const char *const bookkeeping[][5] = {[FROM_KVD] = {"version", "copy", "partition", "value_hash"},
 						     [FROM_ETCD] = {"create_revision", "mod_revision", "version"},
 						     [FROM_CONSUL] = {"CreateIndex", "ModifyIndex", "LockIndex"}};
-	static const char *const dropped[][5] = {
-		[FROM_ETCD] = {"lease"}, [FROM_CONSUL] = {"flags", "Session", "namespace", "partition"}};
+	static const char *const dropped[][5] = {[FROM_ETCD] = {"lease"},
+						 [FROM_CONSUL] = {"flags", "Session", "namespace", "partition"}};
 	static const char *const unset[] = {"0", "\"0\"", "\"\"", "null", "\"default\"", NULL};
 	struct slice name = slice_str(field->name);
 	if (!is_listed(name, dropped[draft->origin]))

@@ -31,7 +31,6 @@ bool rows_json_recognize(const struct rows_input *input);
 void rows_json_init(struct rows_json *json, const struct rows_input *input, enum rows_format format);
 
 /** Fills ROW, which is empty. Results as for rows_read. */
-MUST_USE enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, struct row *row,
-				       struct error *err);
+enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, struct row *row, struct error *err);
 
 #endif

@@ -32,8 +32,7 @@ struct rows_reader {
 };
 
 /** KV_IO: the file cannot be read. Any other error: it is refused, and ERR says why. READER is to be released in any case. */
-MUST_USE enum kv_status rows_reader_open(struct rows_reader *reader, const struct rows_file *file,
-					 struct error *err);
+enum kv_status rows_reader_open(struct rows_reader *reader, const struct rows_file *file, struct error *err);
 
 /** Fits CLEANUP. */
 void rows_reader_release(struct rows_reader *reader);
@@ -42,6 +41,6 @@ void rows_reader_release(struct rows_reader *reader);
  * The next row; empty lines are skipped. KV_NOT_FOUND: there are no more. KV_INVALID: this row is bad, and the next call
  * continues after it. Any other error: reading cannot continue.
  */
-MUST_USE enum kv_status rows_read(struct rows_reader *reader, struct row *row, struct error *err);
+enum kv_status rows_read(struct rows_reader *reader, struct row *row, struct error *err);
 
 #endif

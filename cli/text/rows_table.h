@@ -72,13 +72,13 @@ enum rows_format rows_table_recognize(const struct rows_input *input);
  * Infers the dialect and the columns from the sample; takes nothing from INPUT. KV_INVALID: the header cannot be followed.
  * TABLE is to be released in any case.
  */
-MUST_USE enum kv_status rows_table_init(struct rows_table *table, struct rows_input *input, enum rows_format format,
-					const struct rows_options *options, struct error *err);
+enum kv_status rows_table_init(struct rows_table *table, struct rows_input *input, enum rows_format format,
+			       const struct rows_options *options, struct error *err);
 
 void rows_table_release(struct rows_table *table);
 
 /** Fills ROW, which is empty. Results as for rows_read. */
-MUST_USE enum kv_status rows_table_read(struct rows_table *table, struct rows_input *input, struct row *row,
-					struct error *err);
+enum kv_status rows_table_read(struct rows_table *table, struct rows_input *input, struct row *row,
+			       struct error *err);
 
 #endif

@@ -15,6 +15,6 @@
 MUST_USE bool user_dir(const char *variable, const char *fallback, struct buf *out);
 
 /** Makes the directory and those above it, for their owner alone. KV_IO. */
-MUST_USE enum kv_status user_dir_make(const char *path, struct error *err);
+enum kv_status user_dir_make(const char *path, struct error *err);
 
 #endif

@@ -52,11 +52,11 @@ void verify_any_stop(struct verify_any *a);
  * Waits up to WAIT_MS for the writes to land, or until STOPS, and fills V on a violation. KV_UNAVAILABLE: a write is missing that a
  * node may still hold.
  */
-MUST_USE enum kv_status verify_any_check(struct verify_any *a, unsigned wait_ms, bool (*stops)(void),
-					 struct verdict *v, struct kv_error *err);
+enum kv_status verify_any_check(struct verify_any *a, unsigned wait_ms, bool (*stops)(void), struct verdict *v,
+				struct kv_error *err);
 
 /** Deletes all keys. Stops at the first error. */
-MUST_USE enum kv_status verify_any_clean(struct verify_any *a, struct kv_error *err);
+enum kv_status verify_any_clean(struct verify_any *a, struct kv_error *err);
 
 void verify_any_release(struct verify_any *a);
 

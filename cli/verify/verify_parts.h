@@ -61,11 +61,11 @@ void verify_parts_stop(struct verify_parts *p);
  * After the load's closing reads: runs the checkers, and fills V on a violation. Returns an error if the cluster did not let a
  * part finish, unless a node is lost, which makes the part count as skipped. STOPS ends waiting early.
  */
-MUST_USE enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
-					   struct kv_error *err);
+enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
+				  struct kv_error *err);
 
 /** Deletes the keys of the parts. Stops at the first error. */
-MUST_USE enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *client, struct kv_error *err);
+enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *client, struct kv_error *err);
 
 /** Accepts a zeroed P. */
 void verify_parts_release(struct verify_parts *p);

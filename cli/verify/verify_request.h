@@ -8,8 +8,8 @@
 #include "cli/verify/verify_load.h"
 
 /** Sends what C has under way through VIA; CALLBACK gets C. An error: it is not sent. */
-MUST_USE enum kv_status verify_request_send(struct verify_client *c, struct kv_client *via, kv_callback callback,
-					    struct kv_error *err);
+enum kv_status verify_request_send(struct verify_client *c, struct kv_client *via, kv_callback callback,
+				   struct kv_error *err);
 
 /**
  * Completes operation INDEX with its answer. DOUBT: an earlier attempt may have had an effect. Under the load's

@@ -34,16 +34,16 @@ struct verify_scan {
 };
 
 /** Fails if the cluster cannot scan through its key index. S must be released even then. */
-MUST_USE enum kv_status verify_scan_open(struct verify_scan *s, const struct verify_load *load, uint64_t seed,
-					 struct kv_error *err);
+enum kv_status verify_scan_open(struct verify_scan *s, const struct verify_load *load, uint64_t seed,
+				struct kv_error *err);
 
 void verify_scan_step(struct verify_scan *s);
 
 /** Scans once more, and fills V on a violation. Returns the error of that scan. */
-MUST_USE enum kv_status verify_scan_check(struct verify_scan *s, struct verdict *v, struct kv_error *err);
+enum kv_status verify_scan_check(struct verify_scan *s, struct verdict *v, struct kv_error *err);
 
 /** Deletes all keys. Stops at the first error. */
-MUST_USE enum kv_status verify_scan_clean(struct verify_scan *s, struct kv_client *client, struct kv_error *err);
+enum kv_status verify_scan_clean(struct verify_scan *s, struct kv_client *client, struct kv_error *err);
 
 /** Accepts a zeroed S. */
 void verify_scan_release(struct verify_scan *s);

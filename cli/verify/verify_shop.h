@@ -45,20 +45,20 @@ struct verify_shop {
  * Finds the Redis ports of the nodes that respond, and takes the login and the TLS files of CTL. There may be none.
  * KV_REFUSED: the password would travel in clear text.
  */
-MUST_USE enum kv_status verify_shop_open(struct verify_shop *s, const struct ctl *ctl, struct error *err);
+enum kv_status verify_shop_open(struct verify_shop *s, const struct ctl *ctl, struct error *err);
 
 /** Starts a shopper for each client of the load, or for each of its busy keys if those are more. S has a port. */
 void verify_shop_start(struct verify_shop *s, uint64_t seed);
 
 /** Works like verify_any_check. */
-MUST_USE enum kv_status verify_shop_check(struct verify_shop *s, unsigned wait_ms, bool (*stops)(void),
-					  struct verdict *v, struct kv_error *err);
+enum kv_status verify_shop_check(struct verify_shop *s, unsigned wait_ms, bool (*stops)(void), struct verdict *v,
+				 struct kv_error *err);
 
 /** This and the following calls accept an S that was never started. */
 void verify_shop_stop(struct verify_shop *s);
 
 /** Deletes all keys. Stops at the first error. */
-MUST_USE enum kv_status verify_shop_clean(struct verify_shop *s, struct kv_error *err);
+enum kv_status verify_shop_clean(struct verify_shop *s, struct kv_error *err);
 
 void verify_shop_release(struct verify_shop *s);
 

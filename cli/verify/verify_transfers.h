@@ -53,11 +53,10 @@ void verify_transfers_start(struct verify_transfers *t, uint64_t seed);
 void verify_transfers_stop(struct verify_transfers *t);
 
 /** Asks for the outcome of everything in doubt, and reads all keys. It may be called again after an error. */
-MUST_USE enum kv_status verify_transfers_close(struct verify_transfers *t, struct kv_error *err);
+enum kv_status verify_transfers_close(struct verify_transfers *t, struct kv_error *err);
 
 /** Deletes all keys. Stops at the first error. */
-MUST_USE enum kv_status verify_transfers_clean(struct verify_transfers *t, struct kv_client *client,
-					       struct kv_error *err);
+enum kv_status verify_transfers_clean(struct verify_transfers *t, struct kv_client *client, struct kv_error *err);
 
 /** Only after verify_transfers_stop. */
 void verify_transfers_release(struct verify_transfers *t);

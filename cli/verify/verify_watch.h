@@ -37,8 +37,8 @@ struct verify_watch {
 };
 
 /** Establishes the first watcher, before the load starts. W must be released even after an error. */
-MUST_USE enum kv_status verify_watch_open(struct verify_watch *w, struct verify_load *load,
-					  struct kv_client *client, struct kv_error *err);
+enum kv_status verify_watch_open(struct verify_watch *w, struct verify_load *load, struct kv_client *client,
+				 struct kv_error *err);
 
 /** Takes the events that have arrived. Call it every few milliseconds while the load runs. */
 void verify_watch_step(struct verify_watch *w);
@@ -47,8 +47,8 @@ void verify_watch_step(struct verify_watch *w);
  * After the closing reads: waits up to MS for the final state of every key, and fills V on a violation. Returns an error if a
  * watcher is still cut off or has ended, so that the final state could not be checked. STOPS ends the wait early.
  */
-MUST_USE enum kv_status verify_watch_check(struct verify_watch *w, unsigned ms, bool (*stops)(void),
-					   struct verdict *v, struct kv_error *err);
+enum kv_status verify_watch_check(struct verify_watch *w, unsigned ms, bool (*stops)(void), struct verdict *v,
+				  struct kv_error *err);
 
 /** Appends the events of KEY, one a line. */
 void verify_watch_print(const struct verify_watch *w, uint32_t key, struct buf *out);

@@ -36,21 +36,21 @@ struct call {
 };
 
 /** KV_INVALID if the calling thread must not wait: in a callback, or on the thread of the caller's loop. */
-MUST_USE enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err);
+enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err);
 
 /** request_init for a call, with the client's number of tries. */
 void call_init(struct kv_client *client, struct call *call, uint16_t opcode, enum request_target target,
 	       enum retry_safety safety, uint32_t timeout_ms);
 
 /** Submits COUNT calls and waits for the end of all. On errors (as of engine_submit) none was begun. */
-MUST_USE enum kv_status call_run_many(struct kv_client *client, struct call *const *calls, size_t count,
-				      struct kv_error *err);
+enum kv_status call_run_many(struct kv_client *client, struct call *const *calls, size_t count,
+			     struct kv_error *err);
 
 /**
  * The same for one call: checks that it may wait, and returns its outcome. With KV_OK, and for a request about
  * keys with the class STATUS_DONE, the reply is the caller's to unref; otherwise there is none.
  */
-MUST_USE enum kv_status call_run(struct kv_client *client, struct call *call, struct kv_error *err);
+enum kv_status call_run(struct kv_client *client, struct call *call, struct kv_error *err);
 
 /** What a call about one key asks for, besides its options. */
 struct call_what {
@@ -81,16 +81,15 @@ struct kv_update;
 size_t call_add_step(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step);
 
 /** The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
-MUST_USE enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
-					 struct call_what *ret, struct kv_error *err);
+enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
+				struct call_what *ret, struct kv_error *err);
 
 /** KV_INVALID for an empty key; KV_TOO_LARGE. */
-MUST_USE enum kv_status call_check_sizes(const struct call_what *what, struct kv_error *err);
+enum kv_status call_check_sizes(const struct call_what *what, struct kv_error *err);
 
 /** The request for WHAT by completed OPTIONS. KV_INVALID, KV_TOO_LARGE; then there is nothing to release. */
-MUST_USE enum kv_status call_prepare(struct kv_client *client, struct request *r, const struct call_what *what,
-				     const struct kv_options *options, void (*done)(struct request *),
-				     struct kv_error *err);
+enum kv_status call_prepare(struct kv_client *client, struct request *r, const struct call_what *what,
+			    const struct kv_options *options, void (*done)(struct request *), struct kv_error *err);
 
 /** A prepared request that was not begun. */
 void call_abandon(struct request *r);

@@ -6,8 +6,8 @@
 #include "client/api/call.h"
 
 /** Sends CHANGE once. PASSWORD may be NULL, and TIMEOUT_MS 0. Errors are as in <kv/catalog.h>. */
-MUST_USE enum kv_status catalog_send_change(struct kv_client *client, struct catalog_change change,
-					    const char *password, unsigned timeout_ms, struct kv_error *err);
+enum kv_status catalog_send_change(struct kv_client *client, struct catalog_change change, const char *password,
+				   unsigned timeout_ms, struct kv_error *err);
 
 /** The size of struct kv_bucket_policy up to release 0.9.0. */
 #define POLICY_SHORT_SIZE offsetof(struct kv_bucket_policy, replies)

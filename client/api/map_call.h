@@ -11,7 +11,7 @@
  * The map as last heard, fetched if there is none: source->msg.map.map. The reference is the caller's to unref.
  * TIMEOUT_MS 0 is the client's default. KV_NOT_READY: the nodes are not part of a cluster yet.
  */
-MUST_USE enum kv_status map_get(struct kv_client *client, unsigned timeout_ms, struct reply **ret_source,
-				struct kv_error *err);
+enum kv_status map_get(struct kv_client *client, unsigned timeout_ms, struct reply **ret_source,
+		       struct kv_error *err);
 
 #endif

@@ -20,7 +20,6 @@ struct scan_page {
 void scan_page_release(struct scan_page *page);
 
 /** KV_UNSUPPORTED if REPLY is from a node that ignored the all_buckets of REQUEST. */
-MUST_USE enum kv_status scan_page_check(const struct reply *reply, const struct msg_request *request,
-					struct kv_error *err);
+enum kv_status scan_page_check(const struct reply *reply, const struct msg_request *request, struct kv_error *err);
 
 #endif

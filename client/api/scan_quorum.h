@@ -27,7 +27,7 @@ struct scan_quorum {
  *
  * KV_UNAVAILABLE, or the error of the last replica that failed: no quorum responded. KV_UNSUPPORTED: as scan_page_check.
  */
-MUST_USE enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_request *request,
-					 struct scan_page *page, struct kv_error *err);
+enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_request *request,
+				struct scan_page *page, struct kv_error *err);
 
 #endif

@@ -32,7 +32,7 @@ static inline const struct map_desc *scan_walk_map(const struct scan_walk *walk)
 }
 
 /** *RET is valid until the next call. KV_NOT_FOUND: the walk is complete. */
-MUST_USE enum kv_status scan_walk_next(struct scan_walk *walk, const struct scan_item **ret, struct kv_error *err);
+enum kv_status scan_walk_next(struct scan_walk *walk, const struct scan_item **ret, struct kv_error *err);
 
 /** Appends the position after the last item returned. False, and nothing is appended, if the walk is complete. */
 bool scan_walk_tell(const struct scan_walk *walk, struct buf *out);

@@ -8,8 +8,8 @@
 #include "client/api/call.h"
 
 /** As kv_watch_open. The cluster has FEATURE_ARCHIVE. */
-MUST_USE enum kv_status watch_open_all(struct kv_client *client, struct kv_slice cursor,
-				       struct kv_watch **ret_watch, struct kv_error *err);
+enum kv_status watch_open_all(struct kv_client *client, struct kv_slice cursor, struct kv_watch **ret_watch,
+			      struct kv_error *err);
 
 /** Has the following polls ask for a new archive mark, and returns its number. Any thread. */
 uint64_t watch_want_mark(struct kv_watch *w);

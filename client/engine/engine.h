@@ -85,17 +85,16 @@ struct engine {
 };
 
 /** KV_IO, KV_REFUSED, KV_INVALID: certificates. On errors nothing is left behind. */
-MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err);
+enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err);
 
 /**
  * Enters the caller's loop or starts a thread, with request IDs that no other client or process has. KV_OVERLOADED: out of
  * descriptors or threads; nothing is left behind.
  */
-MUST_USE enum kv_status engine_start(struct engine *e, struct kv_error *err);
+enum kv_status engine_start(struct engine *e, struct kv_error *err);
 
 /** Starts a thread that takes none of the program's signals. KV_OVERLOADED: out of threads. */
-MUST_USE enum kv_status engine_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg,
-					    struct kv_error *err);
+enum kv_status engine_start_thread(pthread_t *thread, void *(*run)(void *arg), void *arg, struct kv_error *err);
 
 /** True if the client runs in the program's loop, and this may be that loop's thread. */
 bool engine_is_callers_loop(const struct engine *e);
@@ -114,8 +113,7 @@ void engine_release_locks(struct engine *e);
  * Hands COUNT requests over, from any thread. Either all or, with KV_CLOSED or KV_OVERLOADED, none; then no `done` runs.
  * Polls (long_poll.h) and single blocking calls are never refused as overload.
  */
-MUST_USE enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count,
-				      struct kv_error *err);
+enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err);
 
 /** Any thread: soon ends every submitted poll whose `cancelled` is set, with KV_CLOSED. */
 void engine_cancel_polls(struct engine *e);

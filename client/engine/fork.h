@@ -24,6 +24,6 @@ void fork_unwatch(struct engine *e);
 unsigned fork_generation(void);
 
 /** Restarts the client of E if it is inherited. After an error, such as KV_OVERLOADED, the next call tries again. */
-MUST_USE enum kv_status fork_resume(struct engine *e, struct kv_error *err);
+enum kv_status fork_resume(struct engine *e, struct kv_error *err);
 
 #endif

@@ -13,8 +13,8 @@
 #include "client/engine/engine.h"
 
 /** Any thread. CLIENT, whose engine is E, is only passed on. After KV_CLOSED or KV_OVERLOADED neither function runs. */
-MUST_USE enum kv_status work_start(struct engine *e, struct kv_client *client, kv_work_fn function,
-				   kv_callback callback, void *arg, struct kv_error *err);
+enum kv_status work_start(struct engine *e, struct kv_client *client, kv_work_fn function, kv_callback callback,
+			  void *arg, struct kv_error *err);
 
 /** In a turn: moves the works whose functions have returned to the engine's finished requests. */
 void work_collect(struct engine *e);

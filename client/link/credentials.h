@@ -14,7 +14,7 @@
 	"a password is not sent to %.60s without TLS; use TLS, or --insecure if the network is trusted"
 
 /** Checks that the keys fit together and reads the password file. KV_INVALID, KV_IO. */
-MUST_USE enum kv_status credentials_load(struct kv_config *config, struct kv_error *err);
+enum kv_status credentials_load(struct kv_config *config, struct kv_error *err);
 
 /** Reads the file again, so that a new password needs no restart. After an error the last one stays. */
 void credentials_refresh(struct kv_config *config);

@@ -254,7 +254,7 @@ struct link {
 };
 
 /** Reads the password and the certificates, and adds the endpoints. KV_IO, KV_REFUSED, KV_INVALID: nothing is left behind. */
-MUST_USE enum kv_status link_set_init(struct link_set *set, struct kv_error *err);
+enum kv_status link_set_init(struct link_set *set, struct kv_error *err);
 
 /** In the child of a fork: drops all timers, and the survey that waited for one. */
 void link_set_forget(struct link_set *set);

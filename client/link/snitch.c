@@ -4,11 +4,11 @@
 #include "client/model/options.h"
 #include "proto/limits.h"
 
-#define MARGIN_US      (4 * USEC_PER_MSEC)   /* smaller differences are those between zones */
-#define SAMPLE_MAX_US  (250 * USEC_PER_MSEC) /* one long pause must not outweigh the other samples */
-#define HOLD_US        (2 * USEC_PER_SEC)
-#define RELAPSE_US     (60 * USEC_PER_SEC) /* a node that stays fine for so long starts with the shortest hold again */
-#define ROUND_US       (20 * USEC_PER_MSEC)
+#define MARGIN_US     (4 * USEC_PER_MSEC)   /* smaller differences are those between zones */
+#define SAMPLE_MAX_US (250 * USEC_PER_MSEC) /* one long pause must not outweigh the other samples */
+#define HOLD_US       (2 * USEC_PER_SEC)
+#define RELAPSE_US (60 * USEC_PER_SEC) /* a node that stays fine for so long starts with the shortest hold again */
+#define ROUND_US   (20 * USEC_PER_MSEC)
 #define ROUND_SLOW_US  (100 * USEC_PER_MSEC) /* while a node is slow, and only its recovery is awaited */
 #define SURVEY_REST_US (5 * USEC_PER_SEC)
 

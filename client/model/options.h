@@ -84,7 +84,7 @@ bool options_allow_strong(enum kv_level level);
 enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, struct kv_error *err);
 
 /** KV_INVALID if REPLIES is out of range, or asks for several replicas in a read at LEVEL, which is not eventual. */
-MUST_USE enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err);
+enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err);
 
 /** Gives the read M the caller's REPLIES, or else the client's default. M's level may still change with its bucket. */
 void options_set_replies(const struct kv_config *config, enum kv_replies replies, struct msg_request *m);
@@ -94,18 +94,17 @@ void options_set_replies(const struct kv_config *config, enum kv_replies replies
  * or newer than ours, NULL for none, to complete ones: level, acks, no_sync and, with the level bounded, staleness_ms
  * are set. KV_INVALID for a value out of range or what does not go together; KV_UNSUPPORTED for options of a later library.
  */
-MUST_USE enum kv_status options_complete(const struct kv_config *config, uint16_t opcode,
-					 const struct kv_options *given, struct kv_options *ret,
-					 struct kv_error *err);
+enum kv_status options_complete(const struct kv_config *config, uint16_t opcode, const struct kv_options *given,
+				struct kv_options *ret, struct kv_error *err);
 
 /**
  * Copies a struct of another header version that begins with its size: what is missing becomes zero. KV_INVALID if the
  * size is not set; KV_UNSUPPORTED if a part that we do not know is used.
  */
-MUST_USE enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struct kv_error *err);
+enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struct kv_error *err);
 
 /** KV_INVALID if GIVEN_MS is too long. 0 stands for the default until its request starts. */
-MUST_USE enum kv_status options_check_timeout(unsigned given_ms, struct kv_error *err);
+enum kv_status options_check_timeout(unsigned given_ms, struct kv_error *err);
 
 static inline uint32_t options_timeout_ms(const struct kv_config *config, uint32_t given_ms)
 {

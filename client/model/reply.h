@@ -35,7 +35,7 @@ static inline size_t reply_body_size(const struct reply *r)
 }
 
 /** Checks and decodes the filled body. KV_CORRUPT if it does not match its sum; else as codec_decode. */
-MUST_USE enum kv_status reply_decode(struct reply *r);
+enum kv_status reply_decode(struct reply *r);
 
 struct reply *reply_ref(struct reply *r);
 

@@ -22,22 +22,22 @@ struct backup_watch {
  * Syncs and hashes all files in PATH and writes BACKUP there, durably, as the last thing. INFO's size and files are filled in. KV_IO with the
  * reason in ERR.
  */
-MUST_USE enum kv_status backup_dir_seal(const char *path, struct backup_info *info,
-					const struct backup_watch *watch, struct error *err);
+enum kv_status backup_dir_seal(const char *path, struct backup_info *info, const struct backup_watch *watch,
+			       struct error *err);
 
 /** Reads BACKUP alone. KV_NOT_FOUND: there is none; KV_CORRUPT: it is damaged; KV_VERSION: of a later format; KV_IO. */
-MUST_USE enum kv_status backup_dir_read(const char *path, struct backup_info *ret, struct error *err);
+enum kv_status backup_dir_read(const char *path, struct backup_info *ret, struct error *err);
 
 /**
  * Reads all files and compares them with BACKUP. KV_CORRUPT: ERR names the first that is missing, damaged, of another size, or there without being
  * listed.
  */
-MUST_USE enum kv_status backup_dir_check(const char *path, const struct backup_watch *watch, struct error *err);
+enum kv_status backup_dir_check(const char *path, const struct backup_watch *watch, struct error *err);
 
 /**
  * KV_IDENTITY if PATH, where a node is to run, is a backup or has one in the place of its store: the node would have forgotten what it promised
  * since. ERR says what to do.
  */
-MUST_USE enum kv_status backup_dir_refuse(const char *path, struct error *err);
+enum kv_status backup_dir_refuse(const char *path, struct error *err);
 
 #endif

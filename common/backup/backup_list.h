@@ -38,6 +38,6 @@ MUST_USE bool backup_name_is_good(struct slice name);
 void backup_list_write(const struct backup_info *info, const struct backup_file *files, struct buf *out);
 
 /** Reads TEXT, which it changes. *ret_files are the caller's to free. KV_CORRUPT, KV_VERSION: of a later format. */
-MUST_USE enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struct backup_file **ret_files);
+enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struct backup_file **ret_files);
 
 #endif

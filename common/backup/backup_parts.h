@@ -23,8 +23,8 @@ void backup_parts_add(struct backup_parts *parts, const char *path);
  * KV_REFUSED unless INFOS, which were read from PATHS, are parts of one backup by different nodes. Parts of different backups are of
  * different moments: together they are no state that the cluster ever had.
  */
-MUST_USE enum kv_status backup_parts_match(char *const *paths, const struct backup_info *infos, size_t count,
-					   struct error *err);
+enum kv_status backup_parts_match(char *const *paths, const struct backup_info *infos, size_t count,
+				  struct error *err);
 
 /** Fits CLEANUP. */
 void backup_parts_release(struct backup_parts *parts);

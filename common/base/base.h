@@ -34,7 +34,7 @@
 #define ARRAY_SIZE(a)                   (sizeof(a) / sizeof((a)[0]))
 #define MIN(a, b)                       ((a) < (b) ? (a) : (b))
 #define MAX(a, b)                       ((a) > (b) ? (a) : (b))
-#define container_of(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
+#define container_of(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 
 NORETURN void kv_panic_at(const char *file, int line, const char *expression);
 
@@ -63,12 +63,6 @@ char *xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
 void free_ptr(void *ptr_to_ptr);
 
 /* With the address sanitizer no memory is used a second time, so that it sees who goes on using the first. */
-#ifdef __has_feature
 #define ADDRESS_SANITIZED __has_feature(address_sanitizer)
-#elif defined(__SANITIZE_ADDRESS__)
-#define ADDRESS_SANITIZED 1
-#else
-#define ADDRESS_SANITIZED 0
-#endif
 
 #endif

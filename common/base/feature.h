@@ -51,11 +51,11 @@
 #define FEATURE_DELETERS        6 /* every node carries out deletion lists, and knows REWRITE_DELETE */
 #define FEATURE_DRAIN           6 /* every node knows msg_change.at_once */
 #define FEATURE_HELD            6 /* ACKS_ANY in requests and policies, so a node may hold writes */
-#define FEATURE_LAZY_NAMES      6 /* a transaction that only reads needs no named database; a taken name has a second */
-#define FEATURE_PAGE_REPAIR     6 /* SWEEP, deletes.keep_pages, and reads of pages with COLL_STAMP_ANY */
-#define FEATURE_REDIS_CLIENTS   6 /* REDIS_CLIENTS */
-#define FEATURE_STAYS_ABSENT    6 /* INTENT_STAYS_ABSENT */
-#define FEATURE_VALUE_DELTAS    6 /* a large value is sent as a difference */
+#define FEATURE_LAZY_NAMES  6 /* a transaction that only reads needs no named database; a taken name has a second */
+#define FEATURE_PAGE_REPAIR 6 /* SWEEP, deletes.keep_pages, and reads of pages with COLL_STAMP_ANY */
+#define FEATURE_REDIS_CLIENTS 6 /* REDIS_CLIENTS */
+#define FEATURE_STAYS_ABSENT  6 /* INTENT_STAYS_ABSENT */
+#define FEATURE_VALUE_DELTAS  6 /* a large value is sent as a difference */
 
 #define FEATURE_AUDIENCE       7 /* `count` in TOPICS */
 #define FEATURE_AVAILABLE      7 /* bucket_policy.available, and held writes that depend on a read */

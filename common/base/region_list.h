@@ -30,15 +30,14 @@ bool place_name_is_valid(struct slice name);
 bool region_names_clash(struct slice a, struct slice b);
 
 /** Sets ERR to STATUS, which it returns, and to the reason why such names are refused. */
-MUST_USE enum kv_status region_refuse_clash(struct slice a, struct slice b, enum kv_status status,
-					    struct error *err);
+enum kv_status region_refuse_clash(struct slice a, struct slice b, enum kv_status status, struct error *err);
 
 /** KV_INVALID if two names of LIST clash. Only new regions are checked, so region_list_parse accepts them. */
-MUST_USE enum kv_status region_list_check_names(const struct region_list *list, struct error *err);
+enum kv_status region_list_check_names(const struct region_list *list, struct error *err);
 
 /** Reads TEXT, whose numbers are above 0 and add up to at most TOTAL_MAX of UNIT, such as "replicas". KV_INVALID with the reason in ERR. */
-MUST_USE enum kv_status region_list_parse(const char *text, uint32_t total_max, const char *unit,
-					  struct region_list *ret, struct error *err);
+enum kv_status region_list_parse(const char *text, uint32_t total_max, const char *unit, struct region_list *ret,
+				 struct error *err);
 
 /** The position of the region NAME; the list's count if it is not listed. */
 uint32_t region_list_find(const struct region_list *list, const char *name);

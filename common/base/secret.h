@@ -14,23 +14,23 @@
  * Judges FD, opened from PATH, which holds a WHAT such as "private key". It may have any owner, its group may read it, and other
  * users have no access. The group may write it only in a volume where it could replace the file anyway. KV_REFUSED; KV_IO.
  */
-MUST_USE enum kv_status secret_check(int fd, const char *path, const char *what, struct error *err);
+enum kv_status secret_check(int fd, const char *path, const char *what, struct error *err);
 
 /**
  * Judges the data directory PATH. It is this user's, or a volume that root or a setgid group shares with this user. In any other
  * one, the process would create files that the owner cannot open. KV_REFUSED; KV_IO. Others may be able to enter a shared volume, so
  * this then takes their permissions out of the process's umask; call it before threads start.
  */
-MUST_USE enum kv_status secret_claim_directory(const char *path, struct error *err);
+enum kv_status secret_claim_directory(const char *path, struct error *err);
 
 /** As secret_read, for a file that must pass secret_check. */
-MUST_USE enum kv_status secret_read_checked(const char *path, char *ret, size_t room, struct error *err);
+enum kv_status secret_read_checked(const char *path, char *ret, size_t room, struct error *err);
 
 /**
  * Puts the first line of PATH, without its LF or CRLF, into RET as a string. PATH may be a pipe, and nothing after
  * that line is consumed. KV_IO; KV_INVALID if the line is empty, has a NUL or does not fit ROOM. RET is wiped then.
  */
-MUST_USE enum kv_status secret_read(const char *path, char *ret, size_t room, struct error *err);
+enum kv_status secret_read(const char *path, char *ret, size_t room, struct error *err);
 
 /** True if PATH is a regular file, which can be read again and without waiting. */
 bool secret_is_rereadable(const char *path);

@@ -45,7 +45,12 @@
 	X(KV_WRONG_TYPE,       27, FINAL, 11, "the key holds a value of another type")
 /* clang-format on */
 
-enum kv_status {
+/* A program in C23 or C++17 may define this as [[nodiscard]], to be warned of every status that it drops. */
+#ifndef KV_STATUS_ATTRIBUTES
+#define KV_STATUS_ATTRIBUTES
+#endif
+
+enum KV_STATUS_ATTRIBUTES kv_status {
 #define KV_STATUS_ENUM_(name, number, class_, exit_, text) name = number,
 	KV_STATUS_TABLE(KV_STATUS_ENUM_)
 #undef KV_STATUS_ENUM_

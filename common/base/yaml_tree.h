@@ -35,8 +35,7 @@ struct yaml_tree {
  * Parses the one document of YAML; a text without one gives YAML_TREE_EMPTY. KV_INVALID: WHY gets a line `FILE:line: cause`.
  * RET is to be released in any case.
  */
-MUST_USE enum kv_status yaml_tree_parse(struct slice yaml, const char *file, struct yaml_tree *ret,
-					struct buf *why);
+enum kv_status yaml_tree_parse(struct slice yaml, const char *file, struct yaml_tree *ret, struct buf *why);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */
 void yaml_tree_release(struct yaml_tree *tree);

@@ -6,10 +6,10 @@
 #define COLL_ARGS_MAX        (1u << 20)  /* of an operand (operand.h), with the name and the key */
 #define COLL_READ_REPLY_MAX  (64u << 20) /* bytes; any plain hash, set or sorted set fits */
 #define COLL_WRITE_REPLY_MAX (16u << 20) /* bytes; the reply travels between nodes as a value */
-#define COLL_DELIVERY_SIZE   (4u << 20) /* bytes of reply and changes after which XREADGROUP takes no more entries */
-#define COLL_REPEATS_MAX     100000u    /* items that a negative count may pick */
-#define COLL_INPUTS_MAX      (1u << 16)   /* keys of a union, intersection or difference */
-#define COLL_INPUT_ITEMS_MAX 1000000u     /* that those read in a call that may not pause */
+#define COLL_DELIVERY_SIZE (4u << 20) /* bytes of reply and changes after which XREADGROUP takes no more entries */
+#define COLL_REPEATS_MAX   100000u    /* items that a negative count may pick */
+#define COLL_INPUTS_MAX    (1u << 16) /* keys of a union, intersection or difference */
+#define COLL_INPUT_ITEMS_MAX 1000000u /* that those read in a call that may not pause */
 #define COLL_INPUT_SIZE_MAX  (64u << 20)  /* bytes of their plain values; twice as many with their roots */
 #define COLL_ITEMS_MAX       0x7fffffffu  /* of a collection */
 #define COLL_HELD_ITEMS_MAX  (1u << 22)   /* that a command picks, collects, or removes one by one */
@@ -18,7 +18,7 @@
 #define COLL_KEPT_BITS                                                                                             \
 	56u /* of a reply, which a record keeps for a retry. The integers of an array get equal parts */
 
-#define COLL_ROOT_SIZE_MAX     ((16u << 20) - (192u << 10)) /* leaves room for what a page adds to its largest item */
+#define COLL_ROOT_SIZE_MAX ((16u << 20) - (192u << 10)) /* leaves room for what a page adds to its largest item */
 #define COLL_CONVERT_PAGES_MAX 2048u /* by which a new root may exceed that; beyond them a value stays plain */
 #define COLL_PAGE_SIZE         (16u << 10) /* recommended */
 #define COLL_PAGE_SIZE_MIN     32u

@@ -68,7 +68,7 @@ struct coll_progress {
 		struct coll_key *key;
 		bool emptied;
 		struct coll_edits edits;
-	} * changed;                 /* NULL, or with room for every key */
+	} *changed;                  /* NULL, or with room for every key */
 	enum value_type stored_type; /* as which `tuples` replace the first key; VALUE_STRING if they do not */
 	uint32_t stored_count;
 	struct buf stored; /* the new value. Items that need no sorting go here at once */

@@ -26,6 +26,6 @@ void stream_check_release(struct stream_check *c);
 void stream_check_add(struct stream_check *c, struct slice value);
 
 /** KV_OK if the control items so far are those of a whole stream. Otherwise KV_INVALID, in the terms of an export. */
-MUST_USE enum kv_status stream_check_finish(const struct stream_check *c, struct error *err);
+enum kv_status stream_check_finish(const struct stream_check *c, struct error *err);
 
 #endif

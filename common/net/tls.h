@@ -28,13 +28,13 @@ struct tls_files {
 struct tls;
 
 /** KV_IO, KV_REFUSED (key open to others), KV_INVALID (no good, or expired), with the file and the reason in ERR. */
-MUST_USE enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct error *err);
+enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct error *err);
 
 /** Connections use it no more. NULL is allowed. */
 void tls_free(struct tls *tls);
 
 /** Reads the files again, for connections that begin from now on. After an error all stays as it was. */
-MUST_USE enum kv_status tls_reload(struct tls *tls, struct error *err);
+enum kv_status tls_reload(struct tls *tls, struct error *err);
 
 /** When the first certificate of our chain expires (ours, an intermediate or the CA), in seconds since 1970; 0 without one. */
 uint64_t tls_expires(struct tls *tls);
@@ -83,7 +83,7 @@ void tls_connect(struct tls *tls, struct transport *t, int fd, const char *host)
  * KV_OK if the other side's certificate has URI:kvd-node:NAME among its names, or URI:kvd-node:*, or nothing is encrypted.
  * Otherwise KV_DENIED.
  */
-MUST_USE enum kv_status tls_check_node(const struct transport *t, struct slice name, struct error *err);
+enum kv_status tls_check_node(const struct transport *t, struct slice name, struct error *err);
 
 /**
  * The user that the other side's certificate names: NAME of URI:kvd-user:NAME, or else its only common name. False if

@@ -20,7 +20,7 @@ struct codec_class {
 
 #define CLASS_PROTOBUF(member, message)                                                                            \
 	.meta = &kv__##message##__descriptor, .encode = codec_encode_##member, .decode = codec_decode_##member
-#define CLASS_WIRE(member, message)                        .encode = codec_write_##member, .read = codec_read_##member
+#define CLASS_WIRE(member, message) .encode = codec_write_##member, .read = codec_read_##member
 #define CLASS(name, member, type, message, codec, outcome) [BODY_##name] = {CLASS_##codec(member, message)},
 
 static const struct codec_class classes[] = {[BODY_NONE] = {CLASS_PROTOBUF(none, bare)}, MSG_BODIES(CLASS)};

@@ -21,14 +21,14 @@
  * limit of size or count, KV_UNSUPPORTED for an opcode without a body, KV_INVALID for a msg that breaks another
  * rule of msg_check. A msg that keeps the rules can only be too large: for its meta limit or as a SCAN page.
  */
-MUST_USE enum kv_status codec_encode(const struct msg *m, struct buf *out);
+enum kv_status codec_encode(const struct msg *m, struct buf *out);
 
 /**
  * The same, but the value is left to the caller, who sends it right behind what was appended to HEAD: for sending
  * from where the value lies. The body sum in the header covers it. *ret_value borrows from M; it is {NULL, 0} if
  * nothing follows, also for a SCAN page, whose many values are in HEAD already.
  */
-MUST_USE enum kv_status codec_encode_head(const struct msg *m, struct buf *head, struct slice *ret_value);
+enum kv_status codec_encode_head(const struct msg *m, struct buf *head, struct slice *ret_value);
 
 /**
  * Reads the body of a frame whose header was accepted by frame_header_decode and whose body passed
@@ -40,8 +40,8 @@ MUST_USE enum kv_status codec_encode_head(const struct msg *m, struct buf *head,
  * answer is the opcode's reply with that status or, where that has no status or the opcode is unknown, an ERROR
  * frame with FRAME_REPLY and the request's id.
  */
-MUST_USE enum kv_status codec_decode(const struct frame_header *header, struct slice meta, struct slice value,
-				     struct arena *arena, struct msg *ret);
+enum kv_status codec_decode(const struct frame_header *header, struct slice meta, struct slice value,
+			    struct arena *arena, struct msg *ret);
 
 /**
  * Which key a frame asks about, without checking anything: any bytes will do, and of damaged ones it may tell anything. False if it is
@@ -68,14 +68,14 @@ static inline size_t codec_arena_max(size_t meta_size)
  * The cluster map as it is stored: 16 bytes of format version, size and checksum, then the same protobuf as on the
  * wire. Appended to OUT; errors as of codec_encode.
  */
-MUST_USE enum kv_status codec_map_encode(const struct map_desc *map, struct buf *out);
+enum kv_status codec_map_encode(const struct map_desc *map, struct buf *out);
 
 /**
  * Reads a stored map. *ret points into ARENA only. KV_CORRUPT if the bytes are cut or do not match their checksum,
  * KV_UNSUPPORTED if a later format wrote them, KV_INVALID if the map breaks a rule, KV_TOO_LARGE at a limit or the
  * arena's cap (codec_arena_max(stored.size) is enough). *ret is undefined on errors.
  */
-MUST_USE enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct map_desc *ret);
+enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct map_desc *ret);
 
 #define CODEC_MAP_VERSION     1u
 #define CODEC_MAP_HEADER_SIZE 16u

@@ -31,7 +31,7 @@ struct codec_in {
 };
 
 /** Appends header, META and, if wanted, the value. KV_TOO_LARGE leaves the output alone. */
-MUST_USE enum kv_status codec_emit(struct codec_out *out, const ProtobufCMessage *meta, struct slice value);
+enum kv_status codec_emit(struct codec_out *out, const ProtobufCMessage *meta, struct slice value);
 
 /**
  * Makes room behind the output for a frame with META_MAX bytes of meta, and VALUE_SIZE of value if that goes there too. Gives
@@ -40,19 +40,19 @@ MUST_USE enum kv_status codec_emit(struct codec_out *out, const ProtobufCMessage
 uint8_t *codec_open(struct codec_out *out, size_t meta_max, size_t value_size);
 
 /** The meta part ends at END: appends the frame as codec_emit does. */
-MUST_USE enum kv_status codec_close(struct codec_out *out, const uint8_t *end, struct slice value);
+enum kv_status codec_close(struct codec_out *out, const uint8_t *end, struct slice value);
 
 /** The same with the values of ITEMS one after the other as the value section, always appended. */
-MUST_USE enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const struct scan_item *items,
-					 uint32_t count);
+enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const struct scan_item *items,
+				uint32_t count);
 
 /** The same with one slice of each of COUNT structs of STRIDE bytes. FIRST is that of the first struct. */
-MUST_USE enum kv_status codec_close_parts(struct codec_out *out, const uint8_t *end, const struct slice *first,
-					  size_t stride, uint32_t count);
+enum kv_status codec_close_parts(struct codec_out *out, const uint8_t *end, const struct slice *first,
+				 size_t stride, uint32_t count);
 
 /** Unpacks into the arena. KV_TOO_LARGE if its cap was reached, KV_INVALID if the bytes are no such message. */
-MUST_USE enum kv_status codec_unpack(const ProtobufCMessageDescriptor *type, struct slice meta, struct arena *arena,
-				     ProtobufCMessage **ret);
+enum kv_status codec_unpack(const ProtobufCMessageDescriptor *type, struct slice meta, struct arena *arena,
+			    ProtobufCMessage **ret);
 
 /* A node's index in a list of fields; absent is NODE_NONE. */
 #define WIRE_PUT_NODE(number, field) (field) == NODE_NONE ? w : wire_put_number_always(w, number, (field))

@@ -17,8 +17,8 @@ size_t codec_txn_results_size_max(const struct msg_txn_result *txn);
 void codec_txn_get_result(struct wire *outer, uint32_t repeated, struct msg_txn_result *txn);
 
 /** Point the values, whose sizes were read, into SECTION. KV_INVALID unless they fill it exactly. */
-MUST_USE enum kv_status codec_txn_cut_steps(struct slice section, const struct msg_txn *txn);
-MUST_USE enum kv_status codec_txn_cut_results(struct slice section, const struct msg_txn_result *txn);
+enum kv_status codec_txn_cut_steps(struct slice section, const struct msg_txn *txn);
+enum kv_status codec_txn_cut_results(struct slice section, const struct msg_txn_result *txn);
 
 static inline enum kv_status codec_txn_close_steps(struct codec_out *out, const uint8_t *end,
 						   const struct msg_txn *txn)

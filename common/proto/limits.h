@@ -28,8 +28,8 @@
 #define MESSAGE_SIZE_MAX         1024u /* text for a human in a reply */
 #define AUTH_MECHANISMS_SIZE_MAX 256u
 #define STATUS_COUNTERS_MAX      512u
-#define PAGE_SIZE_MAX            (VALUE_SIZE_MAX + (1u << 20)) /* records between nodes: one of any size and some more */
-#define TTL_MS_MAX               (1ull << 47)                  /* the sum with any clock reading fits */
+#define PAGE_SIZE_MAX (VALUE_SIZE_MAX + (1u << 20)) /* records between nodes: one of any size and some more */
+#define TTL_MS_MAX    (1ull << 47)                  /* the sum with any clock reading fits */
 
 /* One transaction. */
 #define TXN_KEYS_MAX              10000u /* distinct keys */
@@ -76,10 +76,10 @@
 #define ROUND_TRIP_MAX_US   (500 * USEC_PER_MSEC) /* a longer one is a stall, and stretches no timeout further */
 
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
-#define RETRY_UNREADY_MS                20u /* the pause that a node asks for while it is starting */
-#define FAR_US                          (10 * USEC_PER_MSEC) /* shorter round trips, and smaller differences, count as none */
-#define DISTANCE_SAMPLES                3u                   /* probes until the fastest one is believed */
-#define DEADLINE_TRIPS                  8u /* a default deadline grows by so many of the longest round trips */
+#define RETRY_UNREADY_MS 20u                  /* the pause that a node asks for while it is starting */
+#define FAR_US           (10 * USEC_PER_MSEC) /* shorter round trips, and smaller differences, count as none */
+#define DISTANCE_SAMPLES 3u                   /* probes until the fastest one is believed */
+#define DEADLINE_TRIPS   8u                   /* a default deadline grows by so many of the longest round trips */
 #define DEADLINE_DEFAULT_AT_MS(trip_us) (DEADLINE_DEFAULT_MS + DEADLINE_TRIPS * (trip_us) / USEC_PER_MSEC)
 
 /* Rollback detection (replication/peers/revert_detector.h). */

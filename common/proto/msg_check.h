@@ -26,9 +26,9 @@
 #include "proto/msg.h"
 
 /** KV_OK, KV_INVALID, KV_TOO_LARGE or KV_UNSUPPORTED. Arrays and slices of M are as long as their counts say. */
-MUST_USE enum kv_status msg_check(const struct msg *m);
+enum kv_status msg_check(const struct msg *m);
 
 /** The same for a map by itself. */
-MUST_USE enum kv_status msg_check_map(const struct map_desc *map);
+enum kv_status msg_check_map(const struct map_desc *map);
 
 #endif

@@ -9,7 +9,7 @@
 #include "proto/msg.h"
 
 /* One function for every body in proto/opcodes.h. Pure; returns KV_OK, KV_INVALID or KV_TOO_LARGE. */
-#define BODY_CHECK_DECLARE(name, member, ...) MUST_USE enum kv_status body_check_##member(const struct msg *m);
+#define BODY_CHECK_DECLARE(name, member, ...) enum kv_status body_check_##member(const struct msg *m);
 MSG_BODIES(BODY_CHECK_DECLARE)
 
 /** Leaves the calling function with a status other than KV_OK. */

@@ -155,6 +155,6 @@ static inline const char *msg_txn_beyond_level_3(const struct msg_txn *txn)
  * KV_OK, or KV_INVALID or KV_TOO_LARGE with the reason (static storage) if TXN is malformed or over a limit. msg_check
  * applies it. Whether the fields of an update fit its action is for change_update_flaw to say.
  */
-MUST_USE enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text);
+enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text);
 
 #endif

@@ -96,8 +96,8 @@ static inline size_t session_write(bool overflowed, const struct session_entry *
  * Reads what TOKEN says about the key with KEY_HASH. Of several entries the greatest counts. KV_INVALID with the reason in
  * *RET_WHY (static) if it is no token.
  */
-MUST_USE static inline enum kv_status session_decode(struct slice token, uint64_t key_hash, struct session *ret,
-						     const char **ret_why)
+static inline enum kv_status session_decode(struct slice token, uint64_t key_hash, struct session *ret,
+					    const char **ret_why)
 {
 	const char *flaw = session_flaw(token);
 	if (flaw) {

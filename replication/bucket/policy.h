@@ -20,8 +20,7 @@
  * only strong writes; KV_NOT_READY, the client knows of a bucket with strong writes and this node does not, or it writes
  * to the spare bucket (catalog/catalog_spare.h).
  */
-MUST_USE enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy,
-				     const char **ret_text);
+enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text);
 
 /** The packed defaults of BUCKET (proto/msg_bucket.h). */
 uint64_t policy_defaults(const struct node_core *core, uint32_t bucket);

@@ -39,7 +39,7 @@ MUST_USE bool driver_next(struct map_draft *draft, const struct driver_view *vie
  * The rows to move towards: where each partition is or is moving to, planned anew for the nodes as they are. RET_ROWS has room
  * for partitions x replicas. KV_INVALID if nodes are too few; RET_ROWS is then not to be used.
  */
-MUST_USE enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct error *err);
+enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct error *err);
 
 /** How many partitions may move into a node at a time, and how many out of it. */
 uint32_t driver_moves_max(const struct map_desc *map);

@@ -59,7 +59,7 @@ void feed_run(struct node_core *core);
 void feed_update_hook(struct node_core *core);
 
 /** Why a client's WATCH or WAIT cannot be served now, or KV_OK. */
-MUST_USE enum kv_status feed_admit(const struct node_core *core, uint32_t bucket, const char **ret_text);
+enum kv_status feed_admit(const struct node_core *core, uint32_t bucket, const char **ret_text);
 
 /** When the long poll R is answered at the latest: a little before the client gives up. */
 usec_t feed_deadline_us(const struct msg_request *r, usec_t arrived_us);

@@ -6,23 +6,23 @@
 #include "base/types.h"
 
 /* The change feed. Counts and sizes are those of one shard's core, unless they say otherwise. */
-#define FEED_LINGER_US       (600 * USEC_PER_SEC) /* history of a watched bucket; it outlasts the watchers as long */
-#define FEED_LINGER_BYTES    (64u << 20)          /* of that history, on a node */
-#define FEED_RETENTION_BYTES (1u << 30)           /* on a node, if a bucket's retention names only a time */
-#define FEED_GRACE_US        (60 * USEC_PER_SEC)  /* after a restart, until notes are deleted for their age */
-#define FEED_JOURNALS_MAX    4096u                /* buckets that are watched or have retention */
-#define FEED_FOLLOWS_MAX     1024u                /* buckets that are watched through one core */
-#define FEED_TAIL_SIZE       (256u << 10)         /* a journal's newest notes in memory */
-#define FEED_TAILS_SIZE      (8u << 20)           /* of all journals */
-#define FEED_TRIM_ROWS       2048u                /* notes deleted at a time */
-#define FEED_SAVE_BYTES      (1u << 20)           /* of new notes, until a journal's size is stored */
-#define FEED_PARKED_MAX      65536u               /* FEED requests that wait for a note */
-#define FEED_SCANS_MAX       256u                 /* and that wait for the disk */
-#define FEED_READS_MAX       1024u                /* strong reads for watches and waits, in flight or queued */
-#define FEED_LISTS_MAX       16u                  /* pages of the present state in flight */
-#define FEED_READ_BYTES      (2u << 20)           /* that each of the two is expected to have in flight */
-#define FEED_READS_MIN       2u                   /* in flight, however large */
-#define FEED_PARK_US         (1 * USEC_PER_SEC)   /* a FEED request is answered by then, with or without notes */
+#define FEED_LINGER_US    (600 * USEC_PER_SEC)   /* history of a watched bucket; it outlasts the watchers as long */
+#define FEED_LINGER_BYTES (64u << 20)            /* of that history, on a node */
+#define FEED_RETENTION_BYTES (1u << 30)          /* on a node, if a bucket's retention names only a time */
+#define FEED_GRACE_US        (60 * USEC_PER_SEC) /* after a restart, until notes are deleted for their age */
+#define FEED_JOURNALS_MAX    4096u               /* buckets that are watched or have retention */
+#define FEED_FOLLOWS_MAX     1024u               /* buckets that are watched through one core */
+#define FEED_TAIL_SIZE       (256u << 10)        /* a journal's newest notes in memory */
+#define FEED_TAILS_SIZE      (8u << 20)          /* of all journals */
+#define FEED_TRIM_ROWS       2048u               /* notes deleted at a time */
+#define FEED_SAVE_BYTES      (1u << 20)          /* of new notes, until a journal's size is stored */
+#define FEED_PARKED_MAX      65536u              /* FEED requests that wait for a note */
+#define FEED_SCANS_MAX       256u                /* and that wait for the disk */
+#define FEED_READS_MAX       1024u               /* strong reads for watches and waits, in flight or queued */
+#define FEED_LISTS_MAX       16u                 /* pages of the present state in flight */
+#define FEED_READ_BYTES      (2u << 20)          /* that each of the two is expected to have in flight */
+#define FEED_READS_MIN       2u                  /* in flight, however large */
+#define FEED_PARK_US         (1 * USEC_PER_SEC)  /* a FEED request is answered by then, with or without notes */
 #define FEED_RESEND_US       (250 * USEC_PER_MSEC) /* a reply that is so late is taken for lost */
 #define FEED_CALL_US         (1 * USEC_PER_SEC)    /* the same for a read, or for old notes */
 #define FEED_REST_US         (50 * USEC_PER_MSEC)  /* after a failure */

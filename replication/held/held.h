@@ -34,8 +34,7 @@ void held_release(struct node_core *core);
  * Gives OP, a write with ACKS_ANY and a request ID, its origin. If a client sent it, it will be held unless this try ends soon.
  * R is its request, which is changed so that any other node finds the same origin. On failure *RET_TEXT says why.
  */
-MUST_USE enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_request *r,
-				     const char **ret_text);
+enum kv_status held_prepare(struct node_core *core, struct op *op, struct msg_request *r, const char **ret_text);
 
 /**
  * Takes over OP, the put or delete R with msg_local.derived, and answers it without a try. KV_CONDITION_FAILED has `try_other` if the key has

@@ -108,8 +108,8 @@ void held_store_watch_clock(struct node_core *core);
 uint32_t held_store_quota_bytes(const struct held_key *k, const struct record *rec);
 
 /** Whether this node can answer for E in place of the key's row. Nothing of this is checked again when it lands. */
-MUST_USE enum kv_status held_store_admit(struct node_core *core, const struct held_key *k,
-					 const struct held_entry *e, const char **ret_text);
+enum kv_status held_store_admit(struct node_core *core, const struct held_key *k, const struct held_entry *e,
+				const char **ret_text);
 
 /** True if nothing is held. */
 static inline bool held_store_is_empty(const struct node_core *core)

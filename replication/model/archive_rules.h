@@ -14,8 +14,8 @@
 const char *archive_change_fault(const struct catalog_change *change);
 
 /** KV_CONDITION_FAILED if the token of CHANGE does not follow those of C. */
-MUST_USE enum kv_status archive_change_check(const struct catalog *c, const struct catalog_change *change,
-					     struct error *err);
+enum kv_status archive_change_check(const struct catalog *c, const struct catalog_change *change,
+				    struct error *err);
 
 /** DRAFT then borrows from CHANGE. */
 void archive_change_apply(struct catalog *draft, const struct catalog_change *change);
@@ -23,10 +23,10 @@ void archive_change_apply(struct catalog *draft, const struct catalog_change *ch
 /**
  * Whether a client with the standby token TOKEN, or 0, may write keys. KV_REFUSED, or KV_NOT_READY if the token is newer than C.
  */
-MUST_USE enum kv_status standby_admit(const struct catalog *c, uint32_t token, struct error *err);
+enum kv_status standby_admit(const struct catalog *c, uint32_t token, struct error *err);
 
 /** The same for a change of buckets, users or roles. C is the catalog that it would be applied to. */
-MUST_USE enum kv_status standby_admit_change(const struct catalog *c, enum catalog_kind kind, uint32_t token,
-					     struct error *err);
+enum kv_status standby_admit_change(const struct catalog *c, enum catalog_kind kind, uint32_t token,
+				    struct error *err);
 
 #endif

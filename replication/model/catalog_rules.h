@@ -14,7 +14,7 @@
  * Checks what does not depend on a catalog: the kind, names, sizes and policy. KV_INVALID, with the reason in ERR. That is also
  * the result for the kinds from CATALOG_CONFIRM on, which no client may ask for.
  */
-MUST_USE enum kv_status catalog_change_check(const struct catalog_change *change, struct error *err);
+enum kv_status catalog_change_check(const struct catalog_change *change, struct error *err);
 
 /**
  * Whether CHANGE may follow C. ERR (may be NULL) says why not:
@@ -25,8 +25,7 @@ MUST_USE enum kv_status catalog_change_check(const struct catalog_change *change
  *   KV_REFUSED           it would leave the cluster without an admin, or drop bucket 0
  * Granting what is already granted, and enabling what is enabled, are not errors.
  */
-MUST_USE enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *change,
-				      struct error *err);
+enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *change, struct error *err);
 
 /** True if CHANGE, applied to C, needs FEATURE_ARCHIVE. */
 bool catalog_change_is_archival(const struct catalog *c, const struct catalog_change *change);

@@ -59,14 +59,14 @@ struct row {
  * Checks a map's inner rules: sizes in their limits, each node at the place of its index, rows, moves and voters of distinct
  * nodes that are not just staged, no epoch above the map's. Returns KV_INVALID with the broken rule in ERR.
  */
-MUST_USE enum kv_status cluster_map_check(const struct map_desc *desc, struct error *err);
+enum kv_status cluster_map_check(const struct map_desc *desc, struct error *err);
 
 /**
  * Checks NEXT as a later map than PRESENT: the same cluster and partitions, every node still there under its identity or
  * succeeded (tenure.h), none back that was removed, no partition epoch that goes back or stays where the row or the move differs. Both are checked maps.
  */
-MUST_USE enum kv_status cluster_map_check_next(const struct map_desc *present, const struct map_desc *next,
-					       struct error *err);
+enum kv_status cluster_map_check_next(const struct map_desc *present, const struct map_desc *next,
+				      struct error *err);
 
 /** True if a commit does anything to MAP. */
 bool cluster_map_is_staged(const struct map_desc *map);

@@ -42,7 +42,7 @@ MUST_USE struct blob *record_encode_over(const struct record *r, struct blob *ol
  * Reads a record out of BYTES, whose data must be 8-aligned (a blob's is). RET points into BYTES.
  * KV_CORRUPT if the bytes are no record or do not match their checksum.
  */
-MUST_USE enum kv_status record_decode(struct slice bytes, struct record *ret);
+enum kv_status record_decode(struct slice bytes, struct record *ret);
 
 /** What a core says that stops because of a stored record. */
 #define RECORD_CORRUPT_TEXT "a stored record does not match its checksum; replace this node"
@@ -69,7 +69,7 @@ void record_reread(struct slice bytes, uint32_t left_out, struct record *ret);
 bool record_is_head(struct slice head, uint32_t value_size);
 
 /** As record_decode, for bytes at any address; lineage and value of RET are left out. */
-MUST_USE enum kv_status record_peek(struct slice bytes, struct record *ret);
+enum kv_status record_peek(struct slice bytes, struct record *ret);
 
 /** True if BYTES match a record's checksum, but have a format or a type that only a later release writes. */
 bool record_is_of_later_format(struct slice bytes);

@@ -85,8 +85,8 @@ const char *write_update_flaw(const struct msg_request *r);
  * KV_OK if a write with ACTION may store OPERAND as a value of TYPE in a cluster at FEATURE_LEVEL. Otherwise KV_INVALID or
  * KV_UNSUPPORTED, and the reason in static storage.
  */
-MUST_USE enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
-					 uint64_t feature_level, const char **ret_text);
+enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
+				uint64_t feature_level, const char **ret_text);
 
 /** What the request R with OPCODE does to the value; 0 if it writes nothing. */
 enum update_action write_action(uint16_t opcode, const struct msg_request *r);

@@ -8,7 +8,7 @@
 #include "replication/op/op.h"
 
 /** Whether the request's level, token and bound fit each other and its opcode; KV_INVALID with the reason if not. */
-MUST_USE enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text);
+enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text);
 
 /** Takes token and bound over from a request that level_check let pass. */
 void level_take(struct op *op, const struct msg_request *r);

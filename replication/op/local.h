@@ -18,8 +18,7 @@
  * Checks *M, which names ACKS_LOCAL, ACKS_EACH or REPLIES_LOCAL. A local request that names no region gets this node's: *M is then
  * COPY. KV_UNSUPPORTED or KV_INVALID with the reason in *RET_TEXT.
  */
-MUST_USE enum kv_status local_admit(struct node_core *core, const struct msg **m, struct msg *copy,
-				    const char **ret_text);
+enum kv_status local_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text);
 
 /** Says that the region with that region_id has no majority of the key's replicas that responds. */
 const char *local_shortage_text(struct node_core *core, uint32_t id);

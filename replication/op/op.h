@@ -436,8 +436,8 @@ void op_hint(struct node_core *core, struct op *op, uint32_t position);
 void op_linger(struct node_core *core, struct op *op);
 
 /** Chooses the version of the eventual write OP. Otherwise *RET_TEXT says why there is none. */
-MUST_USE enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
-				       const char **ret_text);
+enum kv_status op_put_version(struct node_core *core, const struct op *op, struct version *ret,
+			      const char **ret_text);
 
 /** The record of the eventual write OP under VERSION. It points into OP. */
 struct record op_put_record(const struct op *op, struct version version);

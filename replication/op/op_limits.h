@@ -39,9 +39,9 @@
 #define SCAN_SPAN_SIZE     (4u << 20) /* a page covers the leaves that hold about so many bytes, of all buckets */
 #define SCAN_LEAVES_MIN    64u        /* but at least so many leaves */
 #define ARCHIVE_HEDGE_US                                                                                           \
-	(50 * USEC_PER_MSEC)           /* the archive's reads wait so much longer before they ask more replicas */
-#define LINGER_VALUE_MAX         4096u /* a read that was answered waits for late replicas only with a value so small */
-#define OP_SPARES_MAX            256u /* memory of operations that ended, kept for the next */
+	(50 * USEC_PER_MSEC)   /* the archive's reads wait so much longer before they ask more replicas */
+#define LINGER_VALUE_MAX 4096u /* a read that was answered waits for late replicas only with a value so small */
+#define OP_SPARES_MAX    256u  /* memory of operations that ended, kept for the next */
 #define READ_REPAIR_RATE_PER_SEC 1000u
 
 #endif

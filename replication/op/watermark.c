@@ -16,7 +16,7 @@ enum {
 
 #define ROUND_PAUSE_US    (50 * USEC_PER_MSEC) /* for a write that is on its way to the replica */
 #define ANNOUNCE_PAUSE_US (3 * USEC_PER_MSEC)  /* for each node, between early heartbeats to all of them */
-#define STOP_WAIT_US      (1 * USEC_PER_SEC) /* after its last copy, a stopping node no longer waits to report on it */
+#define STOP_WAIT_US (1 * USEC_PER_SEC) /* after its last copy, a stopping node no longer waits to report on it */
 
 /** A copy that was shown, and that some replica has not confirmed yet. */
 struct watermark_check {

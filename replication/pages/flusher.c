@@ -242,7 +242,7 @@ static void commit(struct node_core *core, struct flush *f)
 {
 	const struct coll_flush *plan = &f->plan;
 	struct txn_step *steps = xcalloc(plan->write_count + 2, sizeof *steps);
-	uint8_t(*keys)[PAGE_KEY_SIZE] = xcalloc(plan->write_count + 1, sizeof *keys);
+	uint8_t (*keys)[PAGE_KEY_SIZE] = xcalloc(plan->write_count + 1, sizeof *keys);
 	uint32_t count = 0;
 	COVER_IF(plan->write_count > TXN_RECORD_KEYS_MAX, page_flush_in_parts);
 	steps[count++] = step_of(f, blob_slice(f->key), buf_slice(&plan->step));

@@ -28,7 +28,7 @@ struct map_spread {
  * Makes MAP the node's map if it is a newer one of this cluster, or the first one that names this node. KV_OK also if it is not
  * newer; KV_AGAIN if another one is being saved. Else why it cannot be taken.
  */
-MUST_USE enum kv_status map_spread_take(struct node_core *core, const struct map_desc *map);
+enum kv_status map_spread_take(struct node_core *core, const struct map_desc *map);
 
 /** OP_MAP_PUSH: takes a newer map; tells what this node has. */
 void map_spread_pushed(struct node_core *core, node_id from, const struct msg *m);

@@ -9,8 +9,8 @@
 #define PING_INTERVAL_US (500 * USEC_PER_MSEC)
 #define PING_SUSPECT_US  (1500 * USEC_PER_MSEC) /* silence until SUSPECT */
 #define PING_DOWN_US     (2000 * USEC_PER_MSEC) /* silence until DOWN */
-#define STRANDED_US      (1500 * USEC_PER_MSEC) /* a node cannot serve strong requests, until it sends clients away */
-#define PING_UP_COUNT    2u                     /* answers in a row until UP again */
+#define STRANDED_US   (1500 * USEC_PER_MSEC) /* a node cannot serve strong requests, until it sends clients away */
+#define PING_UP_COUNT 2u                     /* answers in a row until UP again */
 
 /* Slow links (replication/peers/transfer.h). */
 #define TRANSFER_QUIET_US     PING_DOWN_US          /* without progress, until a transfer is over */
@@ -20,11 +20,11 @@
 #define DISTANCE_WINDOW 60u /* intervals of heartbeats; the fastest of one to two such windows counts */
 
 /* The standing of a peer (replication/peers/standing.h). */
-#define OVERDUE_US             (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
-#define OVERDUE_LARGE_SIZE     (64u << 10)           /* from this size, a value adds the time that it may travel */
-#define OVERDUE_CHECK_US       (10 * USEC_PER_MSEC) /* between two checks by what waits for one */
-#define STALL_MIN_US           (15 * USEC_PER_MSEC) /* that an early heartbeat may take on a quiet cluster */
-#define STALL_PER_OPERATION_US ((usec_t)250)        /* and for each operation in flight */
+#define OVERDUE_US         (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
+#define OVERDUE_LARGE_SIZE (64u << 10)           /* from this size, a value adds the time that it may travel */
+#define OVERDUE_CHECK_US   (10 * USEC_PER_MSEC)  /* between two checks by what waits for one */
+#define STALL_MIN_US       (15 * USEC_PER_MSEC)  /* that an early heartbeat may take on a quiet cluster */
+#define STALL_PER_OPERATION_US ((usec_t)250)     /* and for each operation in flight */
 #define HUNG_US                (240 * USEC_PER_MSEC)
 #define DISK_HUNG_US           USEC_PER_SEC         /* without a confirmed write, of a peer that reports a stall */
 #define STOP_NOTICE_US         (50 * USEC_PER_MSEC) /* a node that stops serves its peers for so long, */
@@ -56,7 +56,7 @@
 #define READ_EXPLORE_ONE_IN   16u /* reads sent to other replicas than the nearest, to see how they do */
 #define READ_EXPLORE_PAUSE_US (10 * USEC_PER_MSEC)  /* between two strong ones of these */
 #define READ_REFUSED_US       (100 * USEC_PER_MSEC) /* a replica that refused is asked after others for so long */
-#define READ_HEDGE_MIN_US     (2 * USEC_PER_MSEC) /* the nearest replicas have that long before others are asked too */
+#define READ_HEDGE_MIN_US (2 * USEC_PER_MSEC) /* the nearest replicas have that long before others are asked too */
 
 #define FORM_OFFER_US (1 * USEC_PER_SEC)    /* map offered to nodes that lack it */
 #define FORM_PULL_US  (500 * USEC_PER_MSEC) /* between two requests for a newer map */

@@ -18,7 +18,6 @@ struct layout_wish {
  * Sets the replication factor and the regions of FIRST, which has its nodes. Their names borrow from those. KV_INVALID with the reason in
  * ERR if WISH does not fit the nodes' regions. Whether there are enough nodes is for the planner to say.
  */
-MUST_USE enum kv_status first_layout_choose(struct map_desc *first, const struct layout_wish *wish,
-					    struct error *err);
+enum kv_status first_layout_choose(struct map_desc *first, const struct layout_wish *wish, struct error *err);
 
 #endif

@@ -11,7 +11,6 @@
  * Fills RET_ROWS (partitions x replicas, caller's memory) for the nodes and regions of MAP. ROWS is the table to start from, of the
  * map's width, or NULL for the first. KV_INVALID with the reason in ERR if the layout cannot be met.
  */
-MUST_USE enum kv_status layout_plan(const struct map_desc *map, const node_id *rows, node_id *ret_rows,
-				    struct error *err);
+enum kv_status layout_plan(const struct map_desc *map, const node_id *rows, node_id *ret_rows, struct error *err);
 
 #endif

@@ -28,10 +28,10 @@ struct placement_input {
  * Fills ret_rows (partitions x replicas, caller's memory). KV_INVALID with the reason in ERR if there are fewer usable
  * nodes than replicas or a size is out of its limits; ret_rows is then untouched.
  */
-MUST_USE enum kv_status placement_plan(const struct placement_input *in, node_id *ret_rows, struct error *err);
+enum kv_status placement_plan(const struct placement_input *in, node_id *ret_rows, struct error *err);
 
 /** Returns STATUS, and says in ERR that REGION has too few NODES for its REPLICAS. */
-MUST_USE enum kv_status placement_refuse_region(struct slice region, uint32_t replicas, uint32_t nodes,
-						enum kv_status status, struct error *err);
+enum kv_status placement_refuse_region(struct slice region, uint32_t replicas, uint32_t nodes,
+				       enum kv_status status, struct error *err);
 
 #endif

@@ -50,7 +50,7 @@ static inline size_t ledger_row_size(const struct ledger_row *r)
 void ledger_row_encode(const struct ledger_row *r, uint8_t *ret);
 
 /** Reads an entry; the value points into BYTES. KV_CORRUPT if they are none or do not match their checksum. */
-MUST_USE enum kv_status ledger_row_decode(struct slice bytes, struct ledger_row *ret);
+enum kv_status ledger_row_decode(struct slice bytes, struct ledger_row *ret);
 
 /** Writes KEY and the version LOSER, key.size + LEDGER_KEY_SUFFIX_SIZE bytes. */
 void ledger_key_encode(struct slice key, struct version loser, uint8_t *ret);

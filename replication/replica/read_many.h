@@ -48,7 +48,7 @@ struct record read_many_take_copy(struct read_many_list *copies, struct msg_offe
  * Appends the value of the reply to M, a request of FROM, to the empty COPIES. They are incomplete unless it returns KV_OK.
  * KV_CONFLICT means that a key is being written, so that another try may soon succeed. WISHES stand for those of M.
  */
-MUST_USE enum kv_status read_many_serve(struct node_core *core, node_id from, const struct msg *m, unsigned wishes,
-					struct buf *copies);
+enum kv_status read_many_serve(struct node_core *core, node_id from, const struct msg *m, unsigned wishes,
+			       struct buf *copies);
 
 #endif

@@ -8,6 +8,6 @@
 #include "replication/core/core.h"
 
 /** KV_OK, or why TXN or TXN_OUTCOME is refused, with the reason in ERR. The core has a map and a catalog. */
-MUST_USE enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err);
+enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err);
 
 #endif

@@ -61,9 +61,9 @@ static const char *const level_names[] = {[LEVEL_DEFAULT] = "none",
 					  [LEVEL_BOUNDED] = "bounded",
 					  [LEVEL_STRONG] = "strong"};
 
-static const char *const acks_names[] = {
-	[ACKS_DEFAULT] = "none", [ACKS_ONE] = "one",     [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all",
-	[ACKS_ANY] = "any",      [ACKS_LOCAL] = "local", [ACKS_EACH] = "each"};
+static const char *const acks_names[] = {[ACKS_DEFAULT] = "none", [ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority",
+					 [ACKS_ALL] = "all",      [ACKS_ANY] = "any", [ACKS_LOCAL] = "local",
+					 [ACKS_EACH] = "each"};
 
 /** NUMBER comes from a client. */
 #define NAME_IN(names, number) ((size_t)(number) < ARRAY_SIZE(names) ? (names)[number] : NULL)

@@ -19,6 +19,6 @@ struct audit_file {
 };
 
 /** Appends *LINES, which end with a newline. After KV_IO, *LINES holds those that may be missing from the file. */
-MUST_USE enum kv_status audit_file_append(const struct audit_file *file, struct slice *lines, struct error *err);
+enum kv_status audit_file_append(const struct audit_file *file, struct slice *lines, struct error *err);
 
 #endif

@@ -17,12 +17,12 @@
 #include "server/access/caller.h"
 
 /** Whether CALLER may send REQUEST. */
-MUST_USE enum kv_status access_check(struct caller *caller, const struct catalog *catalog,
-				     const struct msg *request, struct error *err);
+enum kv_status access_check(struct caller *caller, const struct catalog *catalog, const struct msg *request,
+			    struct error *err);
 
 /** The same for an act without a request. PERMISSION is PERMIT_USER, _MONITOR or _ADMIN; WHAT names the act. */
-MUST_USE enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
-				       enum opcode_permission permission, const char *what, struct error *err);
+enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
+			      enum opcode_permission permission, const char *what, struct error *err);
 
 /** True if access_require would return KV_OK. Nothing is recorded as a denial. */
 bool access_has(struct caller *caller, const struct catalog *catalog, enum opcode_permission permission);

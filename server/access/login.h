@@ -56,7 +56,7 @@ struct login_reply_to {
 struct logins *logins_new(void);
 
 /** KV_REFUSED if OpenSSL is configured so that it cannot work at all, which logins_new would not survive. */
-MUST_USE enum kv_status logins_check_library(struct error *err);
+enum kv_status logins_check_library(struct error *err);
 
 /** Ends the thread without running what is queued. NULL is allowed. */
 void logins_free(struct logins *logins);
@@ -75,7 +75,7 @@ void login_start(const struct caller *caller, const struct catalog *catalog, str
 		 struct slice password, const struct login_reply_to *to);
 
 /** Returns the status of RESULT. With KV_OK the caller becomes that user; otherwise it stays who it was. */
-MUST_USE enum kv_status login_finish(struct caller *caller, const struct login_result *result, struct error *err);
+enum kv_status login_finish(struct caller *caller, const struct login_result *result, struct error *err);
 
 /** Hashes a new password on the same thread, ahead of logins if URGENT. KV_DENIED unless the caller is private. */
 void login_hash(const struct caller *caller, struct slice password, bool urgent, const struct login_reply_to *to);

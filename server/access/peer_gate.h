@@ -31,8 +31,7 @@ struct peer_gate_config {
 struct peer_gate;
 
 /** KV_IO, KV_REFUSED (the file is open to others) or KV_INVALID, with the reason in ERR. */
-MUST_USE enum kv_status peer_gate_new(const struct peer_gate_config *config, struct peer_gate **ret,
-				      struct error *err);
+enum kv_status peer_gate_new(const struct peer_gate_config *config, struct peer_gate **ret, struct error *err);
 
 /** NULL is allowed. */
 void peer_gate_free(struct peer_gate *gate);

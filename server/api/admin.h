@@ -13,7 +13,7 @@
 #include "server/shard/server_state.h"
 
 /** Fills RET; slices and arrays live in ARENA or as long as the server. KV_OVERLOADED if ARENA's cap is too low. */
-MUST_USE enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret);
+enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret);
 
 /** Serves a request with ROUTE_SERVER (proto/opcodes.h) on the thread of SHARD. C gets one reply, now or later. */
 void admin_serve(struct shard *shard, struct conn *c, const struct msg *request);

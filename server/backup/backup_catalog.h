@@ -9,8 +9,8 @@
 #include "server/backup/backup_merge.h"
 
 /** *RET gets a reference for the caller. Fails only if no source's catalog can be read. */
-MUST_USE enum kv_status backup_catalog_load(const struct backup_source *sources, size_t count,
-					    const struct catalog **ret, struct error *err);
+enum kv_status backup_catalog_load(const struct backup_source *sources, size_t count, const struct catalog **ret,
+				   struct error *err);
 
 /** Appends JSON lines with the changes that recreate C in an empty cluster, in order, password hashes included. */
 void backup_catalog_write(const struct catalog *c, struct buf *out);

@@ -17,8 +17,8 @@ struct backup_deletions {
 };
 
 /** Fills D, which is empty, from the open SOURCES. It has to be released after an error too. */
-MUST_USE enum kv_status backup_deletions_load(struct backup_deletions *d, const struct backup_source *sources,
-					      size_t count, struct error *err);
+enum kv_status backup_deletions_load(struct backup_deletions *d, const struct backup_source *sources, size_t count,
+				     struct error *err);
 
 /** True if a list deletes the value of KEY that has ORIGIN. */
 bool backup_deletions_cover(const struct backup_deletions *d, uint32_t bucket, struct slice key,

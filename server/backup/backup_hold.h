@@ -27,12 +27,12 @@ static inline bool backup_hold_is_active(const struct backup_hold *hold, usec_t 
 }
 
 /** Holds for BACKUP_HOLD_US. KV_REFUSED: another backup has the hold. */
-MUST_USE enum kv_status backup_hold_take(struct backup_hold *hold, const struct msg_backup *asked, usec_t now_us,
-					 struct error *err);
+enum kv_status backup_hold_take(struct backup_hold *hold, const struct msg_backup *asked, usec_t now_us,
+				struct error *err);
 
 /** KV_REFUSED unless the backup that ASKED names has had the hold without a break. */
-MUST_USE enum kv_status backup_hold_check(const struct backup_hold *hold, const struct msg_backup *asked,
-					  usec_t now_us, struct error *err);
+enum kv_status backup_hold_check(const struct backup_hold *hold, const struct msg_backup *asked, usec_t now_us,
+				 struct error *err);
 
 /** Ends the hold if it belongs to that backup. */
 void backup_hold_end(struct backup_hold *hold, const struct msg_backup *asked);

@@ -40,7 +40,7 @@ struct backup_source {
 };
 
 /** Reads the map and the floors. KV_CORRUPT, KV_NOT_FOUND: it is no node's store. SOURCE is released after an error, too. */
-MUST_USE enum kv_status backup_source_open(struct backup_source *source, struct error *err);
+enum kv_status backup_source_open(struct backup_source *source, struct error *err);
 
 /** Not the store. Accepts a struct of which only public members are set. */
 void backup_source_release(struct backup_source *source);
@@ -78,8 +78,8 @@ typedef uint64_t backup_clock(void *arg);
  * An expired value is taken as a tombstone with only its expiry time and fencing token. A deleted key is taken as one if it has a token.
  * Sources are of one cluster, and each is read once.
  */
-MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,
-				     backup_take *take, backup_lose *lose, void *arg, struct error *err);
+enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms, backup_take *take,
+			    backup_lose *lose, void *arg, struct error *err);
 
 /** The values of PIECE follow, and those of earlier pieces have all been taken. False ends the merge with KV_OK. */
 typedef bool backup_begin(void *arg, uint32_t piece);
@@ -88,12 +88,12 @@ typedef bool backup_begin(void *arg, uint32_t piece);
  * The same for the pieces that WANTED selects (backup/backup_pieces.h). A piece is some ranges of leaves that are spread over all
  * partitions. Their keys come in turns, so that writing them keeps all nodes of a cluster busy.
  */
-MUST_USE enum kv_status backup_merge_pieces(struct backup_source *sources, size_t count, const char *wanted,
-					    backup_begin *begin, backup_clock *now_ms, backup_take *take,
-					    backup_lose *lose, void *arg, struct error *err);
+enum kv_status backup_merge_pieces(struct backup_source *sources, size_t count, const char *wanted,
+				   backup_begin *begin, backup_clock *now_ms, backup_take *take, backup_lose *lose,
+				   void *arg, struct error *err);
 
 /** Appends the committed value of KEY, a hidden one, to OUT; nothing if it is absent. */
-MUST_USE enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
-					  struct slice key, struct buf *out, struct error *err);
+enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
+				 struct slice key, struct buf *out, struct error *err);
 
 #endif

@@ -31,11 +31,11 @@ struct backup_waiting {
  * Goes to the first data key from FIRST up to END, which is excluded, and no bound if empty. STORE is borrowed. KV_CORRUPT, KV_IO: a row
  * cannot be read, and W must still be released.
  */
-MUST_USE enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions,
-					    struct slice first, struct slice end);
+enum kv_status backup_waiting_open(struct backup_waiting *w, struct store *store, uint32_t partitions,
+				   struct slice first, struct slice end);
 
 /** Goes to the next key. It fails as backup_waiting_open does. */
-MUST_USE enum kv_status backup_waiting_next(struct backup_waiting *w);
+enum kv_status backup_waiting_next(struct backup_waiting *w);
 
 /** Accepts a zeroed or released W. */
 void backup_waiting_release(struct backup_waiting *w);

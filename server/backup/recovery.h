@@ -38,9 +38,8 @@ struct recovery {
  * Makes the map. SURVIVORS are names, identities or index numbers of nodes. KV_INVALID: a name is unknown, means several nodes,
  * is of a removed node, or SELF is not among them; ERR says which. RET is released by recovery_release.
  */
-MUST_USE enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self,
-				      const char *const *survivors, size_t count, struct recovery *ret,
-				      struct error *err);
+enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self, const char *const *survivors,
+			     size_t count, struct recovery *ret, struct error *err);
 
 /** The partitions of which R, made from BEFORE, removes a majority in REGION, so that its local writes may be lost. */
 uint32_t recovery_local_losses(const struct map_desc *before, const struct recovery *r, struct slice region);

@@ -18,10 +18,15 @@
 #include "server/sys/server_limits.h"
 
 #define KEY_(scope_, section_, name_, kind_, fallback_, min_, max_, field_, help_)                                 \
-	{                                                                                                          \
-		.section = section_, .name = name_, .kind = kind_, .fallback = fallback_, .scope = scope_,         \
-		.min = min_, .max = max_, .offset = offsetof(struct config, field_), .help = help_                 \
-	}
+	{.section = section_,                                                                                      \
+	 .name = name_,                                                                                            \
+	 .kind = kind_,                                                                                            \
+	 .fallback = fallback_,                                                                                    \
+	 .scope = scope_,                                                                                          \
+	 .min = min_,                                                                                              \
+	 .max = max_,                                                                                              \
+	 .offset = offsetof(struct config, field_),                                                                \
+	 .help = help_}
 #define KEY(...)  KEY_(CONFIG_STATIC, __VA_ARGS__)
 #define LIVE(...) KEY_(CONFIG_LIVE, __VA_ARGS__)
 #define WIDE(...) KEY_(CONFIG_CLUSTER, __VA_ARGS__)

@@ -148,12 +148,11 @@ void config_key_path(const struct config_key *key, struct buf *out);
  * released by config_release. Otherwise KV_INVALID, with one line a mistake in WHY; ret is untouched.
  * After KV_OK, WHY may have warnings.
  */
-MUST_USE enum kv_status config_parse(struct slice yaml, const char *file, const char *const *environment,
-				     struct config *ret, struct buf *why);
+enum kv_status config_parse(struct slice yaml, const char *file, const char *const *environment, struct config *ret,
+			    struct buf *why);
 
 /** The same for a file on disk; file NULL: defaults and environment only. KV_IO if the file cannot be read. */
-MUST_USE enum kv_status config_load(const char *file, const char *const *environment, struct config *ret,
-				    struct buf *why);
+enum kv_status config_load(const char *file, const char *const *environment, struct config *ret, struct buf *why);
 
 /** Bytes for records in memory, of all shards together: as configured, or what suits the machine. */
 uint64_t config_record_cache(const struct config *config);

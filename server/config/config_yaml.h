@@ -17,8 +17,8 @@ struct config_text {
  * Fills ret[i] for keys[i]; RET is zeroed by the caller and released with config_yaml_release also after an error.
  * KV_INVALID: WHY says `file:line: what is wrong and what is allowed`. After KV_OK it may have warnings.
  */
-MUST_USE enum kv_status config_yaml_parse(struct slice yaml, const char *file, const struct config_key *keys,
-					  size_t count, struct config_text *ret, struct buf *why);
+enum kv_status config_yaml_parse(struct slice yaml, const char *file, const struct config_key *keys, size_t count,
+				 struct config_text *ret, struct buf *why);
 
 /** Number of single-letter changes from A to B, for suggestions; a large number if one is long. */
 unsigned config_distance(const char *a, const char *b);

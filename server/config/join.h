@@ -28,7 +28,7 @@ void join_take_seeds(const struct config *config, struct join *ret);
  * Reads the token's file, if there is one. KV_REFUSED: others may read it too; KV_IO: it cannot be read; KV_INVALID: it is
  * empty or too long. ERR says which.
  */
-MUST_USE enum kv_status join_load_token(const struct config *config, struct join *ret, struct error *err);
+enum kv_status join_load_token(const struct config *config, struct join *ret, struct error *err);
 
 /** False if join.initial_permit_file is set and missing. */
 bool join_is_permitted(const struct config *config);

@@ -48,11 +48,11 @@ void settings_set_file(struct settings *s, const char *file, const char *const *
  * asked for, and is all 0 otherwise. KV_INVALID: no such key, or no such value; KV_REFUSED: it cannot change while the node runs. ERR then
  * says what is allowed.
  */
-MUST_USE enum kv_status settings_set(struct settings *s, struct slice name, struct slice text,
-				     struct map_settings *ret_cluster, struct error *err);
+enum kv_status settings_set(struct settings *s, struct slice name, struct slice text,
+			    struct map_settings *ret_cluster, struct error *err);
 
 /** What a client wants the cluster to have, 0: as it is, within the bounds of settings_set. KV_INVALID: ERR says what is allowed. */
-MUST_USE enum kv_status settings_check_cluster(const struct map_settings *asked, struct error *err);
+enum kv_status settings_check_cluster(const struct map_settings *asked, struct error *err);
 
 /** What the node's map says; 0: nothing. It counts before the file, and the log tells if that has something else. */
 void settings_take_map(struct settings *s, const struct map_settings *map);

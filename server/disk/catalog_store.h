@@ -10,12 +10,12 @@
 #include "storage/store.h"
 
 /** *RET gets a reference for the caller; it is the empty catalog if none is stored. KV_CORRUPT, KV_IO. */
-MUST_USE enum kv_status catalog_store_load(struct store *store, const struct catalog **ret, struct error *err);
+enum kv_status catalog_store_load(struct store *store, const struct catalog **ret, struct error *err);
 
 /**
  * For the only survivor of an unsafe recovery. If its stored catalog is too old to follow MAP, nobody is left to fetch
  * the rest from, so MAP is changed to name the stored version.
  */
-MUST_USE enum kv_status catalog_store_fit_map(struct store *store, struct map_desc *map, struct error *err);
+enum kv_status catalog_store_fit_map(struct store *store, struct map_desc *map, struct error *err);
 
 #endif

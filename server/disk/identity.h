@@ -31,8 +31,7 @@ struct identity {
  * Reads or mints the identity and counts this start, durably. Called once a process, before anything else is written.
  * KV_IDENTITY: refused; KV_IO, KV_CORRUPT: the disk. ERR says what to do.
  */
-MUST_USE enum kv_status identity_start(const char *data_dir, struct store *store, struct identity *ret,
-				       struct error *err);
+enum kv_status identity_start(const char *data_dir, struct store *store, struct identity *ret, struct error *err);
 
 /**
  * The others know a later life of this node, or removed it: no start of this directory gets so far again, whatever its number would be.
@@ -47,14 +46,14 @@ void identity_damage(const char *data_dir);
 void identity_retire(const char *data_dir);
 
 /** Reads the identity without counting a start. KV_IDENTITY: there is none; KV_CORRUPT, KV_IO: it cannot be read. */
-MUST_USE enum kv_status identity_read(struct store *store, struct identity *ret, struct error *err);
+enum kv_status identity_read(struct store *store, struct identity *ret, struct error *err);
 
 /**
  * Checks the identity against the node's durable map and the address it listens on for peers. KV_IDENTITY: this node was
  * removed, is not in the map, or the directory was copied from the node that is. MOVED: the operator says that no other
  * process has it and that the node is to be found at another address from now on.
  */
-MUST_USE enum kv_status identity_check_map(const struct identity *identity, const struct map_desc *map,
-					   const char *peer_address, bool moved, struct error *err);
+enum kv_status identity_check_map(const struct identity *identity, const struct map_desc *map,
+				  const char *peer_address, bool moved, struct error *err);
 
 #endif

@@ -40,7 +40,6 @@ void leaf_sample_finish(struct leaf_sample *s);
 bool leaf_sample_is_finished(const struct leaf_sample *s);
 
 /** Reads the leaves that were taken, and estimates all that were offered. Errors are those of rocks_savings_measure. */
-MUST_USE enum kv_status leaf_sample_read(const struct leaf_sample *s, struct store *store,
-					 struct rocks_savings *ret);
+enum kv_status leaf_sample_read(const struct leaf_sample *s, struct store *store, struct rocks_savings *ret);
 
 #endif

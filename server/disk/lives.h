@@ -40,8 +40,8 @@ void lives_init(struct lives *l);
  * KV_NOT_READY: an earlier one is still heard. KV_IDENTITY: a later one was let
  * in, or another one of the same number.
  */
-MUST_USE enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us,
-				    struct error *err);
+enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us,
+			   struct error *err);
 
 /** A connection of it was let in; it ended. True: no connection of that start was let in before, and lives_save is due. */
 MUST_USE bool lives_enter(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us);
@@ -54,7 +54,7 @@ MUST_USE bool lives_hear(struct lives *l, node_id node, uint64_t start, usec_t n
  * Reads what was saved, so that a start stays too old after this node's own restart, too. KV_CORRUPT: the row is damaged. Before other
  * threads know L.
  */
-MUST_USE enum kv_status lives_load(struct lives *l, struct store *store, struct error *err);
+enum kv_status lives_load(struct lives *l, struct store *store, struct error *err);
 
 /** Makes it durable, before whatever is handed to COMMIT later. On LOOP's thread. */
 void lives_save(struct lives *l, struct commit *commit, struct loop *loop);

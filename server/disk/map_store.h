@@ -13,11 +13,10 @@
  * Reads the map at start. *ret points into ARENA, whose limit is set here. KV_NOT_FOUND: the node is part of no cluster;
  * other errors with the reason in ERR.
  */
-MUST_USE enum kv_status map_store_load(struct store *store, struct arena *arena, struct map_desc *ret,
-				       struct error *err);
+enum kv_status map_store_load(struct store *store, struct arena *arena, struct map_desc *ret, struct error *err);
 
 /** KV_REFUSED if a store with MAP may hold formats of a later release. Whatever changes or converts a store asks this first. */
-MUST_USE enum kv_status map_store_check_level(const struct map_desc *map, struct error *err);
+enum kv_status map_store_check_level(const struct map_desc *map, struct error *err);
 
 /**
  * Makes MAP durable, then calls SAVED on LOOP with the map's stored bytes, borrowed for the call. The call is left out

@@ -9,6 +9,6 @@
 #include "storage/store.h"
 
 /** Call it before any core runs. It may be interrupted and repeated. Only a failure of STORE is an error, and a damaged journal is none. */
-MUST_USE enum kv_status tree_store_replay(struct store *store);
+enum kv_status tree_store_replay(struct store *store);
 
 #endif

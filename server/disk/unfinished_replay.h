@@ -13,6 +13,6 @@
 #include "storage/store.h"
 
 /** Removes the anchors in the same atomic write. The caller removes the journals afterwards. Only a failure of STORE is an error. */
-MUST_USE enum kv_status unfinished_replay(struct store *store);
+enum kv_status unfinished_replay(struct store *store);
 
 #endif

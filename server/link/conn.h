@@ -33,14 +33,14 @@
 #include "server/sys/stats.h"
 #include "server/sys/workspace.h"
 
-#define CONN_SCRATCH_SIZE   ((size_t)256 << 10) /* read at once */
-#define CONN_ARRIVALS_MAX   64u                 /* reads that wait to be served */
-#define CONN_STALL_US       (30 * USEC_PER_SEC) /* unsent output without progress */
-#define CONN_UNREAD_US      (1 * USEC_PER_SEC)  /* the same if it is too much */
-#define CONN_OUTPUT_FAIR    ((size_t)64 << 10)  /* so much unsent output is never too much */
-#define CONN_RETRY_MS       100u /* that the client of a frame which has found no memory is told to wait */
-#define CONN_WAIT_US        (DEADLINE_DEFAULT_MS * USEC_PER_MSEC / 3) /* for a frame to get memory, until it is refused */
-#define CONN_INPUT_US       (60 * USEC_PER_SEC)  /* for a large frame to arrive, since its memory is set aside, */
+#define CONN_SCRATCH_SIZE ((size_t)256 << 10) /* read at once */
+#define CONN_ARRIVALS_MAX 64u                 /* reads that wait to be served */
+#define CONN_STALL_US     (30 * USEC_PER_SEC) /* unsent output without progress */
+#define CONN_UNREAD_US    (1 * USEC_PER_SEC)  /* the same if it is too much */
+#define CONN_OUTPUT_FAIR  ((size_t)64 << 10)  /* so much unsent output is never too much */
+#define CONN_RETRY_MS     100u /* that the client of a frame which has found no memory is told to wait */
+#define CONN_WAIT_US  (DEADLINE_DEFAULT_MS * USEC_PER_MSEC / 3) /* for a frame to get memory, until it is refused */
+#define CONN_INPUT_US (60 * USEC_PER_SEC)        /* for a large frame to arrive, since its memory is set aside, */
 #define CONN_INPUT_SIZE_MIN ((size_t)1 << 20)    /* or for so much more of it */
 #define CONN_LINGER_US      (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
 #define CONN_AHEAD_US       (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */

@@ -59,7 +59,7 @@ static inline size_t outq_memory(const struct outq *q) { return q->size + q->sen
  * Appends M as a frame; *RET_ADDED is how many bytes that took. A large value that lies in m->value_in is sent from there. On an error of
  * codec_encode nothing is added.
  */
-MUST_USE enum kv_status outq_message(struct outq *q, const struct msg *m, size_t *ret_added);
+enum kv_status outq_message(struct outq *q, const struct msg *m, size_t *ret_added);
 
 /** Moves everything in FROM to the end of Q. */
 void outq_move(struct outq *q, struct outq *from);

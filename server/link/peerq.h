@@ -38,7 +38,7 @@ struct peerq {
 void peerq_clear(struct peerq *q);
 
 /** Queues M. KV_OVERLOADED if the queue is full, or an error of codec_encode; nothing is added then. */
-MUST_USE enum kv_status peerq_add(struct peerq *q, const struct msg *m);
+enum kv_status peerq_add(struct peerq *q, const struct msg *m);
 
 /** Moves everything from FROM, which has the same budget and has never been written. */
 void peerq_move(struct peerq *q, struct peerq *from);

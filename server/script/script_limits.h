@@ -6,15 +6,15 @@
 #include "base/types.h"
 
 /* One run. */
-#define SCRIPT_TIME_MAX_US      (5 * USEC_PER_SEC) /* of the interpreter's CPU time */
-#define SCRIPT_DELAY_MAX_US     USEC_PER_MINUTE /* for which it may have the turn beyond that, as on a busy machine */
-#define SCRIPT_HEAP_SIZE_MAX    (128u << 20)    /* Lua's memory, garbage included */
-#define SCRIPT_MESSAGE_SIZE_MAX (64u << 20)     /* the script with its arguments, one command, or one reply */
-#define SCRIPT_ARGS_MAX         (1u << 16)      /* of one command */
-#define SCRIPT_DEPTH_MAX        1000u           /* nested tables in a reply */
-#define SCRIPT_PACK_DEPTH_MAX   16u             /* nested tables that cmsgpack packs, as in Redis */
-#define SCRIPT_LOG_SIZE_MAX     1024u           /* of a redis.log message */
-#define SCRIPT_LOGS_MAX         100u            /* redis.log messages of a run, and of a pool in a second */
+#define SCRIPT_TIME_MAX_US   (5 * USEC_PER_SEC) /* of the interpreter's CPU time */
+#define SCRIPT_DELAY_MAX_US  USEC_PER_MINUTE /* for which it may have the turn beyond that, as on a busy machine */
+#define SCRIPT_HEAP_SIZE_MAX (128u << 20)    /* Lua's memory, garbage included */
+#define SCRIPT_MESSAGE_SIZE_MAX (64u << 20)  /* the script with its arguments, one command, or one reply */
+#define SCRIPT_ARGS_MAX         (1u << 16)   /* of one command */
+#define SCRIPT_DEPTH_MAX        1000u        /* nested tables in a reply */
+#define SCRIPT_PACK_DEPTH_MAX   16u          /* nested tables that cmsgpack packs, as in Redis */
+#define SCRIPT_LOG_SIZE_MAX     1024u        /* of a redis.log message */
+#define SCRIPT_LOGS_MAX         100u         /* redis.log messages of a run, and of a pool in a second */
 
 /* The commands whose answers a run is told in advance. */
 #define SCRIPT_SERIES_MAX      255u

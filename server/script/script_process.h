@@ -40,8 +40,8 @@ bool script_process_has_program(void);
 char *script_process_find_program(void);
 
 /** P stays in place until it is reaped. KV_UNAVAILABLE if PROGRAM cannot be started. */
-MUST_USE enum kv_status script_process_start(struct script_process *p, struct loop *loop, const char *program,
-					     const struct script_process_events *events, struct error *err);
+enum kv_status script_process_start(struct script_process *p, struct loop *loop, const char *program,
+				    const struct script_process_events *events, struct error *err);
 
 /** Sends what is in `out`, without blocking. A failure is reported later, through `broken`. */
 void script_process_flush(struct script_process *p);

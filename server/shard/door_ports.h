@@ -29,11 +29,10 @@ struct door_ports {
  * Opens the doors without which a node does not start, which are all but DOOR_HTTP. KEEP_PEER: other nodes know the recorded peer port, so no
  * other will do for a port 0. Fails as listener_bind does, and then leaves none open.
  */
-MUST_USE enum kv_status door_ports_open(const struct config *c, bool keep_peer, struct door_ports *ret,
-					struct error *err);
+enum kv_status door_ports_open(const struct config *c, bool keep_peer, struct door_ports *ret, struct error *err);
 
 /** Adds DOOR_HTTP. After an error it stays closed. */
-MUST_USE enum kv_status door_ports_open_http(const struct config *c, struct door_ports *ports, struct error *err);
+enum kv_status door_ports_open_http(const struct config *c, struct door_ports *ports, struct error *err);
 
 /** The node that tries the addresses of its next start. */
 struct door_holder {
@@ -46,8 +45,8 @@ struct door_holder {
  * What door_ports_open would do. HOLDER is NULL in a process that is not the node. Then a port that is in use or privileged passes:
  * the node may be running, and have other rights.
  */
-MUST_USE enum kv_status door_ports_try(const struct config *c, const struct door_holder *holder,
-				       struct door_ports *ret, struct error *err);
+enum kv_status door_ports_try(const struct config *c, const struct door_holder *holder, struct door_ports *ret,
+			      struct error *err);
 
 /** What other nodes are told to dial, if the peer door has the address BOUND. Points into C or is BOUND. */
 const char *door_ports_advertised_peer(const struct config *c, const char *bound);

@@ -35,10 +35,10 @@ struct server_door {
  * Binds the ports, on which nobody listens yet. MOVED: another peer port than the recorded one will do, although other nodes know that. Without its HTTP port
  * a node goes on. Afterwards each door is open, or has no descriptor: doors_close takes both.
  */
-MUST_USE enum kv_status doors_open(struct server *s, bool moved, struct error *err);
+enum kv_status doors_open(struct server *s, bool moved, struct error *err);
 
 /** Writes DATA_DIR/addresses. */
-MUST_USE enum kv_status doors_record(struct server *s, struct error *err);
+enum kv_status doors_record(struct server *s, struct error *err);
 
 /** Lets clients and nodes in, dealt out to the shards; before those run. */
 void doors_listen(struct server *s);

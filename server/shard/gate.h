@@ -20,12 +20,11 @@
  * Whether CALLER may send M now: KV_OK, or KV_DENIED, KV_REFUSED, KV_NOT_READY or KV_THROTTLED with the reason in ERR. The last one
  * also sets *RET_WAIT_MS. With PAID the rate limits are skipped, as for the node's own retry of a request.
  */
-MUST_USE enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid,
-				   struct error *err, uint32_t *ret_wait_ms);
+enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid, struct error *err,
+			  uint32_t *ret_wait_ms);
 
 /** For the native port, after gate_check: refuses M if it writes the root of a collection. The Redis port makes its roots itself. */
-MUST_USE enum kv_status gate_check_values(struct shard *s, struct caller *caller, const struct msg *m,
-					  struct error *err);
+enum kv_status gate_check_values(struct shard *s, struct caller *caller, const struct msg *m, struct error *err);
 
 /** The window of admission in which an operation counts. */
 static inline enum admission_class gate_class(uint16_t opcode)

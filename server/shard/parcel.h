@@ -16,7 +16,7 @@ struct parcel {
 };
 
 /** Replaces the content of P with a copy of M. Errors are those of codec_encode, and leave P empty. */
-MUST_USE enum kv_status parcel_pack(struct parcel *p, const struct msg *m);
+enum kv_status parcel_pack(struct parcel *p, const struct msg *m);
 
 /** P must not be empty. *RET borrows from P and from ARENA, whose limit this sets. */
 void parcel_open(const struct parcel *p, struct arena *arena, struct msg *ret);

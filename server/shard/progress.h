@@ -13,8 +13,7 @@ struct node_progress;
 struct shard;
 
 /** Reads what STORE has. NONCE is random at each start. KV_CORRUPT, KV_IO: it cannot be read. */
-MUST_USE enum kv_status progress_new(struct store *store, uint64_t nonce, struct node_progress **ret,
-				     struct error *err);
+enum kv_status progress_new(struct store *store, uint64_t nonce, struct node_progress **ret, struct error *err);
 
 /** After the shards are freed. NULL is allowed. */
 void progress_free(struct node_progress *p);
@@ -32,8 +31,7 @@ bool progress_refused(const struct node_progress *p, node_id node);
 struct progress_marks progress_greet(struct shard *s, node_id to, bool reply);
 
 /** Judges a peer's HELLO, or its reply. KV_IDENTITY: the sender was reverted. KV_CLOSED: this node was, and is stopping. KV_NOT_READY: a dispute. */
-MUST_USE enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bool reply,
-				       struct error *err);
+enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, bool reply, struct error *err);
 
 /** See revert_detector_disputes. */
 bool progress_disputes(struct shard *s, const struct msg_hello *hello, struct error *err);

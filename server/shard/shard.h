@@ -103,9 +103,9 @@ struct shard {
  * Builds shard INDEX; CORE is what its core is told. The handlers of its connections and links get the shard as their
  * owner. KV_OVERLOADED without descriptors for its loop.
  */
-MUST_USE enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core,
-				  const struct conn_events *conn_events, const struct peer_events *peer_events,
-				  struct shard **ret, struct error *err);
+enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core,
+			 const struct conn_events *conn_events, const struct peer_events *peer_events,
+			 struct shard **ret, struct error *err);
 
 /** Starts the thread. All shards exist by then. */
 void shard_start(struct shard *s);

@@ -22,16 +22,16 @@ struct throttle *throttle_new(void);
 void throttle_free(struct throttle *t);
 
 /** Charges REQUEST. Otherwise KV_THROTTLED, with the reason and the time until a retry. On the thread of S. */
-MUST_USE enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
-				       const struct msg *request, struct error *err, uint32_t *ret_wait_ms);
+enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
+			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms);
 
 /** Charges one key to the user alone, for work that uses no bucket. */
-MUST_USE enum kv_status throttle_admit_user(struct shard *s, struct caller *caller, const struct catalog *catalog,
-					    struct error *err);
+enum kv_status throttle_admit_user(struct shard *s, struct caller *caller, const struct catalog *catalog,
+				   struct error *err);
 
 /** For a script that comes to use BUCKET: charges one key. The user's limit refuses it only if it IS_FIRST. */
-MUST_USE enum kv_status throttle_enter(struct shard *s, struct caller *caller, const struct catalog *catalog,
-				       uint32_t bucket, bool is_first, struct error *err);
+enum kv_status throttle_enter(struct shard *s, struct caller *caller, const struct catalog *catalog,
+			      uint32_t bucket, bool is_first, struct error *err);
 
 /** Charges COUNT further keys, even if that runs up a debt. */
 void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog, uint32_t bucket,

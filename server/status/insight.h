@@ -15,7 +15,7 @@
 struct insight;
 
 /** Starts the thread; it serves FD, bound and listening. KV_OVERLOADED with the reason in ERR; FD is closed then. */
-MUST_USE enum kv_status insight_start(struct server *server, int fd, struct insight **ret, struct error *err);
+enum kv_status insight_start(struct server *server, int fd, struct insight **ret, struct error *err);
 
 /** Ends the thread. Before the shards and server->access are freed. NULL is allowed. */
 void insight_stop(struct insight *i);

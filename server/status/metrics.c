@@ -1,35 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/status/metrics.h"
 
-#define CORE(name)   offsetof(struct status, core.name)
-#define NUMBER(name) offsetof(struct status, numbers.name)
-#define MODEL(name)  offsetof(struct status, name)
-#define PART(labels, at)                                                                                           \
-	{                                                                                                          \
-		labels, at, METRIC_ONE                                                                             \
-	}
-#define PLAIN(at, unit) .samples = {{NULL, at, unit}}
-#define COUNTER(name_, at, help_)                                                                                  \
-	{                                                                                                          \
-		.name = name_, .type = METRIC_COUNTER, .help = help_, PLAIN(at, METRIC_ONE)                        \
-	}
-#define GAUGE(name_, at, unit, help_)                                                                              \
-	{                                                                                                          \
-		.name = name_, .type = METRIC_GAUGE, .help = help_, PLAIN(at, unit)                                \
-	}
+#define CORE(name)                    offsetof(struct status, core.name)
+#define NUMBER(name)                  offsetof(struct status, numbers.name)
+#define MODEL(name)                   offsetof(struct status, name)
+#define PART(labels, at)              {labels, at, METRIC_ONE}
+#define PLAIN(at, unit)               .samples = {{NULL, at, unit}}
+#define COUNTER(name_, at, help_)     {.name = name_, .type = METRIC_COUNTER, .help = help_, PLAIN(at, METRIC_ONE)}
+#define GAUGE(name_, at, unit, help_) {.name = name_, .type = METRIC_GAUGE, .help = help_, PLAIN(at, unit)}
 #define PARTS(name_, type_, labels_, help_, ...)                                                                   \
 	{                                                                                                          \
 		.name = name_, .type = type_, .help = help_, .labels = labels_, .samples = { __VA_ARGS__ }         \
 	}
 #define WRITTEN(name_, type_, labels_, fn, help_)                                                                  \
-	{                                                                                                          \
-		.name = name_, .type = type_, .help = help_, .labels = labels_, .write = fn                        \
-	}
+	{.name = name_, .type = type_, .help = help_, .labels = labels_, .write = fn}
 #define BY_REGION(name_, fn, help_)                                                                                \
-	{                                                                                                          \
-		.name = name_, .type = METRIC_GAUGE, .help = help_, .labels = "target_region", .write = fn,        \
-		.needs_regions = true                                                                              \
-	}
+	{.name = name_,                                                                                            \
+	 .type = METRIC_GAUGE,                                                                                     \
+	 .help = help_,                                                                                            \
+	 .labels = "target_region",                                                                                \
+	 .write = fn,                                                                                              \
+	 .needs_regions = true}
 
 static const struct metric metrics[] = {
 	/* The node. */

@@ -33,8 +33,7 @@ MUST_USE bool address_split(struct slice text, char ret_host[ADDRESS_SIZE_MAX], 
  * Finds the address. With NUMERIC_ONLY the call does not wait, and KV_AGAIN means that a name has to be looked up.
  * KV_INVALID: not host:port. KV_UNAVAILABLE: no such host. ERR may be NULL.
  */
-MUST_USE enum kv_status address_resolve(struct slice text, bool numeric_only, struct address *ret,
-					struct error *err);
+enum kv_status address_resolve(struct slice text, bool numeric_only, struct address *ret, struct error *err);
 
 /** One look-up of a name on its way: it may take many seconds, and holds nobody up. */
 struct address_lookup;
@@ -43,7 +42,7 @@ struct address_lookup;
 MUST_USE struct address_lookup *address_lookup_start(const char *text, int wake_fd);
 
 /** KV_AGAIN: not done yet. Otherwise as address_resolve. */
-MUST_USE enum kv_status address_lookup_poll(struct address_lookup *lookup, struct address *ret, struct error *err);
+enum kv_status address_lookup_poll(struct address_lookup *lookup, struct address *ret, struct error *err);
 
 /** Every address of the name, at least one, once address_lookup_poll has returned KV_OK. Valid until the lookup is freed. */
 const struct address_list *address_lookup_all(const struct address_lookup *lookup);

@@ -27,8 +27,8 @@ struct listener {
  * Binds and listens; nothing is accepted before listener_start. With PORT not 0 it takes the place of a port 0 in TEXT.
  * *ret_bound is the real address. KV_INVALID, KV_UNAVAILABLE (name, or address in use) with the reason in ERR.
  */
-MUST_USE enum kv_status listener_bind(const char *text, uint16_t port, int *ret_fd, struct address *ret_bound,
-				      struct error *err);
+enum kv_status listener_bind(const char *text, uint16_t port, int *ret_fd, struct address *ret_bound,
+			     struct error *err);
 
 /** Begins to accept. ACCEPTED owns each descriptor it is given: non-blocking, without delay for small packets. */
 void listener_start(struct listener *l, struct loop *loop, int fd, void (*accepted)(void *owner, int fd),

@@ -47,7 +47,7 @@ struct loop {
 };
 
 /** KV_OVERLOADED with the reason in ERR if the process has no file descriptors left. */
-MUST_USE enum kv_status loop_init(struct loop *loop, struct error *err);
+enum kv_status loop_init(struct loop *loop, struct error *err);
 
 /** The loop does not run any more; drops the inbox first. Accepts a zeroed struct. */
 void loop_release(struct loop *loop);

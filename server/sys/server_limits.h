@@ -13,6 +13,6 @@
 #define TRACES_WHOLE_MAX        32u        /* operations of one trace that a node reports with their spans */
 #define CONNECTIONS_DEFAULT_MAX 12000u
 #define CONN_OUTPUT_MAX         (32u << 20) /* unsent bytes before a client that does not read is closed */
-#define HANDSHAKES_MAX          1024u /* TLS connections without HELLO, up to 145 KiB each: one more ends the oldest */
+#define HANDSHAKES_MAX 1024u /* TLS connections without HELLO, up to 145 KiB each: one more ends the oldest */
 
 #endif

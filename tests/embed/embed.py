@@ -117,7 +117,7 @@ class Embedding:
     def pkg_config_from_c_and_cxx(self):
         library = str(self.prefix / 'lib')
         flags = run('pkg-config', '--cflags', '--libs', 'kvclient', PKG_CONFIG_PATH=library + '/pkgconfig').split()
-        for standard in 'c99', 'c2x', 'c++11', 'c++2b':
+        for standard in 'c99', 'c23', 'c++11', 'c++23':
             compiler, name = ('c++', 'app.cc') if '++' in standard else ('cc', 'app.c')
             (self.work / name).write_text(PROGRAM)
             run(compiler, f'-std={standard}', '-Wall', '-Wextra', '-Wpedantic', '-Werror', name, *flags,

@@ -53,10 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-#define SEED(text)                                                                                                 \
-	{                                                                                                          \
-		(const uint8_t *)(text), sizeof(text) - 1                                                          \
-	}
+#define SEED(text) {(const uint8_t *)(text), sizeof(text) - 1}
 	static const struct slice seeds[] = {
 		SEED("\0a\tb\\n\t5\nc\t\xFF\n"),
 		SEED("\0\xEF\xBB\xBFtitle\r\nkey\tvalue\r\na\t\"b \"\"c\"\"\"\r\n"),

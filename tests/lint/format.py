@@ -27,7 +27,7 @@ def problems(root, clang_format, paths):
 def main(root, clang_format):
     tap = Tap()
     if not clang_format:
-        tap.skip('the source is formatted', 'clang-format-14 is not installed')
+        tap.skip('the source is formatted', 'clang-format-22 is not installed')
         tap.finish()
         return
     folders = {}

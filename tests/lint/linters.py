@@ -50,7 +50,7 @@ def differences(tree, arguments, expected):
 def main(root, tree):
     tap = Tap()
     os.environ['XDG_CACHE_HOME'] = str(tree / 'build')
-    database = [{'file': '../base/good.c', 'command': 'gcc -std=gnu2x -mstringop-strategy=libcall'}]
+    database = [{'file': '../base/good.c', 'command': 'gcc -std=gnu23 -mstringop-strategy=libcall'}]
     write(tree, {**EXEMPT, **CLEAN, 'tests/lint/exempt.txt': '\n'.join(EXEMPT), '.gitignore': 'build\n',
                  'build/compile_commands.json': json.dumps(database)})
     for name in 'scripts/lint', '.clang-tidy', '.flake8':

@@ -2,7 +2,7 @@
 python = find_program('/usr/bin/python3')
 nm = find_program('nm')
 # Other versions lay some code out differently, so without this one the check of the format is skipped.
-clang_format = find_program('clang-format-14', 'clang-format', version: ['>=14', '<15'], required: false)
+clang_format = find_program('clang-format-22', required: false)
 clang_format_path = clang_format.found() ? clang_format.full_path() : ''
 root_path = meson.project_source_root()
 

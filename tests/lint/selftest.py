@@ -317,7 +317,7 @@ def test_style(tap):
 
 def test_format(tap, root, clang_format):
     if not clang_format:
-        tap.skip('a file out of format is found', 'clang-format-14 is not installed')
+        tap.skip('a file out of format is found', 'clang-format-22 is not installed')
         return
     with tempfile.TemporaryDirectory() as folder:
         os.symlink(os.path.join(os.path.abspath(root), '.clang-format'), os.path.join(folder, '.clang-format'))

@@ -1,6 +1,6 @@
 #The model checker of the register protocol.It shares no code with kvd, and is too slow without optimization.
 add_languages('cpp', native: false)
-model_args = ['-std=c++2b'] # C++23, which the option cpp_std of Meson 1.0 does not know
+model_args = ['-std=c++23'] # which the option cpp_std of Meson 1.0 does not know
 model_options = ['optimization=2', 'b_sanitize=none', 'b_coverage=false']
 kvmodel = executable('kvmodel',
   files('combine.cc', 'coordinator.cc', 'decide.cc', 'faults.cc', 'gc.cc', 'invoke.cc', 'main.cc', 'membership.cc',

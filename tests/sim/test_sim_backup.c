@@ -279,8 +279,8 @@ static bool agrees_at(uint64_t seed)
 	sim_options_draw(seed, /* nodes= */ 3, &o);
 	o.replicas = o.node_count;
 	uint64_t kind = hash_u64(seed) % 4;
-	void (*const make[])(struct sim_options * o) = {NULL, sim_options_make_held, sim_options_make_pages,
-							sim_options_make_txn};
+	void (*const make[])(struct sim_options *o) = {NULL, sim_options_make_held, sim_options_make_pages,
+						       sim_options_make_txn};
 	if (make[kind])
 		make[kind](&o);
 	w->cut_at = EVENTS_MIN + hash_u64(~seed) % (EVENTS_MAX - EVENTS_MIN);

@@ -25,7 +25,7 @@ int conformance_run(const struct conformance_engine *engine, const struct CMUnit
  * Writes batch NUMBER (1, 2, ...): rows in all tables whose bytes follow from the number, and the number itself under
  * one key that every batch overwrites.
  */
-MUST_USE enum kv_status numbered_write(struct store *s, uint32_t number, bool sync);
+enum kv_status numbered_write(struct store *s, uint32_t number, bool sync);
 
 /**
  * Checks what a crash left: batches 1 to some last one, each whole, and nothing of any later one. The last is not below

@@ -25,8 +25,8 @@ static inline bool frame_split(struct slice bytes, struct frame_parts *ret)
 }
 
 /** Encoded and decoded again in one call: what a peer would see. The caller's ARENA and FRAME hold the result. */
-MUST_USE static inline enum kv_status frame_round_trip(const struct msg *m, struct buf *frame, struct arena *arena,
-						       struct msg *ret)
+static inline enum kv_status frame_round_trip(const struct msg *m, struct buf *frame, struct arena *arena,
+					      struct msg *ret)
 {
 	size_t start = frame->size;
 	enum kv_status status = codec_encode(m, frame);

@@ -79,7 +79,7 @@ bool disk_get_map(struct store *store, struct arena *arena, struct map_desc *ret
 hlc_t disk_hlc_limit(struct store *store, uint32_t shard_count);
 
 /** Replays the journals of the trees, as kvd does before its cores start. */
-MUST_USE enum kv_status disk_replay(struct store *store);
+enum kv_status disk_replay(struct store *store);
 
 /* ---- the wire ---- */
 

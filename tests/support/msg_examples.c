@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/msg_examples.h"
 
-#define TEXT(literal)                                                                                              \
-	{                                                                                                          \
-		.data = (const uint8_t *)(literal), .size = sizeof(literal) - 1                                    \
-	}
+#define TEXT(literal) {.data = (const uint8_t *)(literal), .size = sizeof(literal) - 1}
 
 /* 2025-01-01 00:00:00 UTC in milliseconds, as a reading of the hybrid clock. */
 #define NEW_YEAR (1735689600000ull * HLC_UNITS_PER_MS)

@@ -40,10 +40,7 @@ struct kv_archive_options {
 	uint64_t retention_ms, retention_bytes;
 };
 
-#define KV_ARCHIVE_OPTIONS_INIT                                                                                    \
-	{                                                                                                          \
-		sizeof(struct kv_archive_options), 0, NULL, 0, 0                                                   \
-	}
+#define KV_ARCHIVE_OPTIONS_INIT {sizeof(struct kv_archive_options), 0, NULL, 0, 0}
 
 /**
  * Makes the caller the cluster's archiver. From then until kv_archive_end, the nodes keep the changes of all buckets and

@@ -55,11 +55,11 @@ struct kv_bucket_policy {
 	uint32_t reserved; /* 0 */
 };
 
-#define KV_BUCKET_POLICY_INIT                                                                                      \
-	{                                                                                                          \
-		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0, 0, 0,     \
-			KV_REPLIES_DEFAULT, 0                                                                      \
-	}
+/* clang-format off */
+#define KV_BUCKET_POLICY_INIT \
+	{sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0, 0, 0, \
+	 KV_REPLIES_DEFAULT, 0}
+/* clang-format on */
 
 /** The parts of a policy, for kv_bucket_set. */
 enum {

@@ -396,11 +396,11 @@ struct kv_options {
 	uint32_t reserved; /* 0 */
 };
 
-#define KV_OPTIONS_INIT                                                                                            \
-	{                                                                                                          \
-		sizeof(struct kv_options), KV_LEVEL_DEFAULT, KV_ACKS_DEFAULT, 0, 0, 0, 0, NULL, false, false,      \
-			false, NULL, 0, NULL, NULL, NULL, false, false, 0, KV_REPLIES_DEFAULT, 0                   \
-	}
+/* clang-format off */
+#define KV_OPTIONS_INIT \
+	{sizeof(struct kv_options), KV_LEVEL_DEFAULT, KV_ACKS_DEFAULT, 0, 0, 0, 0, NULL, false, false, \
+	 false, NULL, 0, NULL, NULL, NULL, false, false, 0, KV_REPLIES_DEFAULT, 0}
+/* clang-format on */
 
 /* ---- Results ------------------------------------------------------------------------------------------------- */
 
@@ -823,12 +823,11 @@ struct kv_scan_options {
 	uint32_t reserved; /* 0 */
 };
 
-#define KV_SCAN_OPTIONS_INIT                                                                                       \
-	{                                                                                                          \
-		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0},           \
-			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0, NULL,                  \
-			KV_REPLIES_DEFAULT, 0                                                                      \
-	}
+/* clang-format off */
+#define KV_SCAN_OPTIONS_INIT \
+	{sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0}, \
+	 KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0, NULL, KV_REPLIES_DEFAULT, 0}
+/* clang-format on */
 
 struct kv_entry {
 	struct kv_slice key;
@@ -913,10 +912,7 @@ struct kv_ledger_options {
 	struct kv_slice prefix; /* only keys that begin with it, which a grant may require; not with `key` */
 };
 
-#define KV_LEDGER_OPTIONS_INIT                                                                                     \
-	{                                                                                                          \
-		sizeof(struct kv_ledger_options), 0, 0, {NULL, 0}, 0, { NULL, 0 }                                  \
-	}
+#define KV_LEDGER_OPTIONS_INIT {sizeof(struct kv_ledger_options), 0, 0, {NULL, 0}, 0, {NULL, 0}}
 
 struct kv_ledger_entry {
 	struct kv_slice key;
@@ -1117,10 +1113,7 @@ struct kv_cluster_spec {
 	size_t region_count;
 };
 
-#define KV_CLUSTER_SPEC_INIT                                                                                       \
-	{                                                                                                          \
-		sizeof(struct kv_cluster_spec), 0, 0, NULL, NULL, 0, NULL, 0                                       \
-	}
+#define KV_CLUSTER_SPEC_INIT {sizeof(struct kv_cluster_spec), 0, 0, NULL, NULL, 0, NULL, 0}
 
 /**
  * Asks the node TARGET (NULL: the first endpoint) to form a cluster. The request is not retried. If no response

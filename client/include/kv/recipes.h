@@ -61,10 +61,7 @@ struct kv_lock_options {
 	void *arg;
 };
 
-#define KV_LOCK_OPTIONS_INIT                                                                                       \
-	{                                                                                                          \
-		sizeof(struct kv_lock_options), 0, 0, 0, 0, NULL, NULL, NULL, NULL                                 \
-	}
+#define KV_LOCK_OPTIONS_INIT {sizeof(struct kv_lock_options), 0, 0, 0, 0, NULL, NULL, NULL, NULL}
 
 /**
  * Acquires the lock KEY, and renews it until kv_lock_release. The holder's name, "host:pid", is the key's value.
@@ -138,10 +135,7 @@ struct kv_rate_options {
 	uint32_t slices;     /* 0: fixed windows; 1 to KV_RATE_SLICES_MAX: a sliding window */
 };
 
-#define KV_RATE_OPTIONS_INIT(limit, window_ms)                                                                     \
-	{                                                                                                          \
-		sizeof(struct kv_rate_options), 0, (limit), (window_ms), 0, 0                                      \
-	}
+#define KV_RATE_OPTIONS_INIT(limit, window_ms) {sizeof(struct kv_rate_options), 0, (limit), (window_ms), 0, 0}
 
 struct kv_rate_decision {
 	bool allowed;
@@ -197,10 +191,7 @@ struct kv_once_options {
 	struct kv_slice request; /* the request's parameters; their hash detects a reused idempotency key */
 };
 
-#define KV_ONCE_OPTIONS_INIT                                                                                       \
-	{                                                                                                          \
-		sizeof(struct kv_once_options), 0, 0, 0, 0, 0, { NULL, 0 }                                         \
-	}
+#define KV_ONCE_OPTIONS_INIT {sizeof(struct kv_once_options), 0, 0, 0, 0, 0, {NULL, 0}}
 
 /**
  * Runs on the calling thread. KV_OK stores its result. Any other status stores nothing and is returned by kv_once,
@@ -291,9 +282,7 @@ struct kv_saga_type {
 };
 
 #define KV_SAGA_TYPE_INIT(name, steps, step_count)                                                                 \
-	{                                                                                                          \
-		sizeof(struct kv_saga_type), 0, (name), (steps), (step_count), 0, 0, 0, NULL                       \
-	}
+	{sizeof(struct kv_saga_type), 0, (name), (steps), (step_count), 0, 0, 0, NULL}
 
 /**
  * Stores a new saga without running it. If the saga ID exists with the same input, it returns KV_OK and changes

@@ -49,10 +49,7 @@ struct kv_update {
 	uint8_t reserved[6];
 };
 
-#define KV_UPDATE_INIT(action)                                                                                     \
-	{                                                                                                          \
-		sizeof(struct kv_update), (action), {NULL, 0}, 0, 0, NULL, 0, 0, false, false, { 0 }               \
-	}
+#define KV_UPDATE_INIT(action) {sizeof(struct kv_update), (action), {NULL, 0}, 0, 0, NULL, 0, 0, false, false, {0}}
 
 /**
  * Atomically checks the conditions, changes the value and sets the expiry. It is a strong write that is applied at most

@@ -88,14 +88,11 @@ struct kv_watch_options {
 	uint8_t unused[7];
 };
 
-#define KV_WATCH_OPTIONS_INIT                                                                                      \
-	{                                                                                                          \
-		sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, {0},   \
-			false,                                                                                     \
-		{                                                                                                  \
-			0                                                                                          \
-		}                                                                                                  \
-	}
+/* clang-format off */
+#define KV_WATCH_OPTIONS_INIT \
+	{sizeof(struct kv_watch_options), 0, {NULL, 0}, {NULL, 0}, 0, 0, false, false, false, false, {0}, \
+	 false, {0}}
+/* clang-format on */
 
 /* ---- Blocking ------------------------------------------------------------------------------------------------ */
 

@@ -11,10 +11,10 @@
 #define RESP_PUBLISH_WINDOW_SIZE (8u << 20)   /* bytes of a node's messages that other nodes have yet to confirm */
 #define RESP_LISTEN_US           USEC_PER_SEC /* between two LISTENs */
 #define RESP_LISTEN_LEASE_US     (10 * USEC_PER_SEC)
-#define RESP_LISTEN_IDLE_US      (60 * USEC_PER_SEC) /* a node listens this long after its last subscriber has left */
-#define RESP_CHANNEL_TICK_US     (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
-#define CUT_OFF_TEXT             "the node cannot reach half of the cluster; connect to another node"
-#define LOG_INTERVAL_US          (10 * USEC_PER_SEC)
+#define RESP_LISTEN_IDLE_US  (60 * USEC_PER_SEC)   /* a node listens this long after its last subscriber has left */
+#define RESP_CHANNEL_TICK_US (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
+#define CUT_OFF_TEXT         "the node cannot reach half of the cluster; connect to another node"
+#define LOG_INTERVAL_US      (10 * USEC_PER_SEC)
 
 _Static_assert(RESP_PUBLISH_WINDOW_SIZE + VALUE_SIZE_MAX <= PEERQ_SIZE_MAX, "a healthy link drops no message");
 

@@ -42,10 +42,10 @@
 #define RESP_DIRECT_WINDOW     256u         /* requests in flight for one operation or view */
 #define RESP_SLICE_US          (5 * USEC_PER_MSEC) /* long work pauses after this time */
 #define RESP_YIELD_US          100u                /* the length of that pause */
-#define RESP_PAUSE_US          (10 * USEC_PER_MSEC) /* between attempts of a command that waits for its bucket or its turn */
-#define RESP_POLL_US           (USEC_PER_MSEC / 2) /* between checks of whether a claim has ended */
-#define RESP_WRITER_SLOTS      32768u
-#define RESP_CONTENDED_SLOTS   1024u
+#define RESP_PAUSE_US (10 * USEC_PER_MSEC) /* between attempts of a command that waits for its bucket or its turn */
+#define RESP_POLL_US  (USEC_PER_MSEC / 2)  /* between checks of whether a claim has ended */
+#define RESP_WRITER_SLOTS    32768u
+#define RESP_CONTENDED_SLOTS 1024u
 
 struct resp_claims;
 struct resp_engine;

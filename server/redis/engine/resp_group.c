@@ -18,7 +18,7 @@
 #define RESP_SPARED_MAX     3u  /* commits lost to flushes that do not count as contention */
 #define RESP_PROGRAM_COPIES 3u  /* of a value on its way to a script, before its process reports it */
 #define RESP_GUESS_LOSSES   32u /* lost attempts after which a view presumes no key */
-#define RESP_LONG_US        (RESP_CLAIM_MAX_US / 2) /* an attempt that executes for so long has to renew its claims */
+#define RESP_LONG_US (RESP_CLAIM_MAX_US / 2) /* an attempt that executes for so long has to renew its claims */
 
 enum phase { PHASE_BEGIN, PHASE_EXECUTE, PHASE_STARVED, PHASE_DELAYED, PHASE_COMMIT, PHASE_DELETE, PHASE_OVER };
 

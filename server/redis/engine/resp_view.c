@@ -14,8 +14,8 @@
 #include "server/redis/engine/resp_wait.h"
 
 #define RESP_DELETION_KEPT_SHARE 10u /* the commit validates this fraction of TXN_KEYS_MAX even if it is deleted */
-#define RESP_OPTIONAL_SHARE      4u /* optional keys fill this part of a view's size, and leave this part of its keys */
-#define HLC_UNITS_PER_US         (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
+#define RESP_OPTIONAL_SHARE 4u /* optional keys fill this part of a view's size, and leave this part of its keys */
+#define HLC_UNITS_PER_US    (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
 
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message)
 {

@@ -9,11 +9,11 @@
 #include "server/redis/engine/resp_group.h"
 #include "server/redis/engine/resp_request.h"
 
-#define RESP_WAIT_PAUSE_US     (100 * USEC_PER_MSEC) /* after a WAIT has failed */
-#define RESP_WAIT_BLIND_US     (2 * USEC_PER_SEC) /* when WAITs fail for this long, the waiters try for themselves */
-#define RESP_WAIT_LOSSES       2u                 /* lost races after which a waiter claims the next turn */
-#define RESP_HEAD_START_US     (20 * USEC_PER_MSEC) /* others give that waiter this time, plus some round trips */
-#define RESP_HEAD_START_LAPSES 4u                   /* times that an unused head start is doubled */
+#define RESP_WAIT_PAUSE_US (100 * USEC_PER_MSEC) /* after a WAIT has failed */
+#define RESP_WAIT_BLIND_US (2 * USEC_PER_SEC)    /* when WAITs fail for this long, the waiters try for themselves */
+#define RESP_WAIT_LOSSES   2u                    /* lost races after which a waiter claims the next turn */
+#define RESP_HEAD_START_US (20 * USEC_PER_MSEC)  /* others give that waiter this time, plus some round trips */
+#define RESP_HEAD_START_LAPSES 4u                /* times that an unused head start is doubled */
 #define RESP_WAIT_KEEP_US      (RESP_WAIT_PARK_MS * USEC_PER_MSEC) /* that a line of many stays without waiters */
 
 struct wait_place {

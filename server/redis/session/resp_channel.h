@@ -12,7 +12,7 @@
 #include "server/redis/session/resp_call.h"
 
 /** Whether the connection may receive from NAME, a channel or the literal start of a pattern. As access_check. */
-MUST_USE enum kv_status resp_channel_check(struct resp_session *s, struct slice name, struct error *err);
+enum kv_status resp_channel_check(struct resp_session *s, struct slice name, struct error *err);
 
 /**
  * Fails the call and returns false unless it may publish to NAME (OP_PUT) or receive from it (OP_GET). A call counts

@@ -97,8 +97,8 @@ static struct sim_options calm_options(uint32_t nodes, uint32_t ab, uint32_t ac,
 	struct sim_options o;
 	sim_options_draw(/* seed= */ 1, nodes, &o);
 	sim_options_add_regions(&o);
-	for (int class = 0; class < SIM_CLASS_COUNT; class ++)
-		(void)sim_options_take_out(&o, (enum sim_class) class);
+	for (int class = 0; class < SIM_CLASS_COUNT; class++)
+		(void)sim_options_take_out(&o, (enum sim_class)class);
 	o.trips_us[0] = ab * USEC_PER_MSEC;
 	o.trips_us[1] = ac * USEC_PER_MSEC;
 	o.trips_us[2] = bc * USEC_PER_MSEC;

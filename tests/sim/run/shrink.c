@@ -16,9 +16,9 @@ static bool try(struct shrink *s, struct sim_options *o, const struct sim_option
 static bool drop_classes(struct shrink *s, struct sim_options *o)
 {
 	bool smaller = false;
-	for (int class = 0; class < SIM_CLASS_COUNT; class ++) {
+	for (int class = 0; class < SIM_CLASS_COUNT; class++) {
 		struct sim_options next = *o;
-		if (sim_options_take_out(&next, (enum sim_class) class))
+		if (sim_options_take_out(&next, (enum sim_class)class))
 			smaller |= try(s, o, &next);
 	}
 	return smaller;

@@ -34,8 +34,8 @@ static void setup(struct bench *b, uint32_t nodes)
 {
 	struct sim_options o;
 	sim_options_draw(1, nodes, &o);
-	for (int class = 0; class < SIM_CLASS_COUNT; class ++)
-		(void)sim_options_take_out(&o, (enum sim_class) class);
+	for (int class = 0; class < SIM_CLASS_COUNT; class++)
+		(void)sim_options_take_out(&o, (enum sim_class)class);
 	o.replicas = nodes;
 	o.core_count = 1;
 	o.codec = true;

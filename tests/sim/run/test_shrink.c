@@ -59,7 +59,7 @@ static void changed_options_come_back_from_their_arguments(void **state)
 	struct buf text = BUF_INIT;
 	sim_options_draw(4711, 0, &o);
 	for (int class = 0; class < SIM_CLASS_COUNT; class += 2)
-		(void)sim_options_take_out(&o, (enum sim_class) class);
+		(void)sim_options_take_out(&o, (enum sim_class)class);
 	o.op_count = 40;
 	assert_true(sim_options_skip(&o, 3, 5));
 	assert_true(sim_options_skip(&o, 30, 39));
@@ -96,18 +96,18 @@ static void too_many_ranges_are_refused(void **state)
 
 static void a_class_taken_out_stays_out(void **state)
 {
-	for (int class = 0; class < SIM_CLASS_COUNT; class ++) {
+	for (int class = 0; class < SIM_CLASS_COUNT; class++) {
 		bool found = false;
 		for (uint64_t seed = 0; seed < 200; seed++) {
 			struct sim_options o;
 			sim_options_draw(seed, 0, &o);
 			sim_options_add_changes(&o);
 			sim_options_add_regions(&o);
-			found |= sim_options_take_out(&o, (enum sim_class) class);
-			assert_false(sim_options_take_out(&o, (enum sim_class) class));
+			found |= sim_options_take_out(&o, (enum sim_class)class);
+			assert_false(sim_options_take_out(&o, (enum sim_class)class));
 		}
 		if (!found)
-			print_message("# no seed has %s\n", sim_class_name((enum sim_class) class));
+			print_message("# no seed has %s\n", sim_class_name((enum sim_class)class));
 		assert_true(found);
 	}
 }

@@ -318,8 +318,8 @@ bool story_knows(const struct story *s, uint16_t node)
 static void choose_options(uint64_t seed, struct sim_options *o)
 {
 	sim_options_draw(/* seed= */ 1, SPARE + 1, o);
-	for (int class = 0; class < SIM_CLASS_COUNT; class ++)
-		(void)sim_options_take_out(o, (enum sim_class) class);
+	for (int class = 0; class < SIM_CLASS_COUNT; class++)
+		(void)sim_options_take_out(o, (enum sim_class)class);
 	o->seed = seed;
 	o->membership = true;
 	o->spare_count = 1;

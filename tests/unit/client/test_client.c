@@ -525,10 +525,7 @@ struct mark {
 	uint32_t calls;
 };
 
-#define TALLY_INIT                                                                                                 \
-	{                                                                                                          \
-		.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER                             \
-	}
+#define TALLY_INIT {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER}
 
 static void on_done(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg)
 {

@@ -233,10 +233,7 @@ static void a_fork_while_other_threads_are_busy_leaves_no_lock_held(void **state
 	assert_true(all);
 }
 
-#define thread_test(fn)                                                                                            \
-	{                                                                                                          \
-#fn " (own thread)", fn, with_thread, close_client, NULL                                           \
-	}
+#define thread_test(fn) {#fn " (own thread)", fn, with_thread, close_client, NULL}
 #define both_tests(fn)                                                                                             \
 	thread_test(fn), { #fn " (caller's loop)", fn, with_loop, close_client, NULL }
 

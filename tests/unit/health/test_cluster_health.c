@@ -3,14 +3,8 @@
 
 #include "health/cluster_health.h"
 
-#define UP(name_)                                                                                                  \
-	{                                                                                                          \
-		.name = slice_str(name_), .member = true, .answers = true, .ready = true                           \
-	}
-#define DOWN(name_)                                                                                                \
-	{                                                                                                          \
-		.name = slice_str(name_), .member = true                                                           \
-	}
+#define UP(name_)   {.name = slice_str(name_), .member = true, .answers = true, .ready = true}
+#define DOWN(name_) {.name = slice_str(name_), .member = true}
 
 static const struct health_row STAYS = {0};
 

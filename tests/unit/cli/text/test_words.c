@@ -66,9 +66,9 @@ static void a_line_that_is_begun_ends_with_the_word_at_the_cursor(void **state)
 static void what_is_quoted_comes_back(void **state)
 {
 	(void)state;
-	static const char *const texts[] = {"",    "plain",          "two words", "it's",  "\"",
-					    "\\",  "#not a comment", "a#b",       "tab\t", "-5",
-					    "ä€😀", "a'b\"c\\d e"};
+	static const char *const texts[] = {"",      "plain", "two words",      "it's",
+					    "\"",    "\\",    "#not a comment", "a#b",
+					    "tab\t", "-5",    "ä€😀",           "a'b\"c\\d e"};
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		CLEANUP(buf_release) struct buf line = BUF_INIT;
 		CLEANUP(words_release) struct words words = {0};
