@@ -41,6 +41,9 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 		return error_set(err, KV_WRONG_CLUSTER, "this node belongs to cluster %s, not to %s", ours, theirs);
 	if (uuid_is_zero(&hello->cluster))
 		return KV_OK; /* it has no map yet and may only be told one */
+	if (feature_level_of(hello->features) < core->map->desc.feature_level)
+		return error_set(err, KV_VERSION, "node %.*s runs an earlier release; stop it and upgrade it",
+				 (int)MIN(hello->name.size, 64u), (const char *)hello->name.data);
 	const struct map_node *node = cluster_map_find(core->map, &hello->node);
 	uuid_format(&hello->node, theirs);
 	if (!node || node->state == NODE_REMOVED)

@@ -6,6 +6,17 @@
 #ifndef KV_BASE_FEATURE_H
 #define KV_BASE_FEATURE_H
 
+#include <stdint.h>
+
+#define LEVEL_LOWEST  11 /* that of the release before this one, and the lowest at which a cluster runs */
+#define LEVEL_ADOPTED 12 /* no earlier release runs; it brings nothing else */
+
+/** The level at which a map that was written at STORED runs. Every node applies the same rule, so they need no agreement. */
+static inline uint64_t feature_level_raised(uint64_t stored)
+{
+	return stored < LEVEL_LOWEST ? LEVEL_ADOPTED : stored;
+}
+
 #define FEATURE_SETTINGS 2 /* the map has the cluster-wide settings */
 
 #define FEATURE_CATALOG      3 /* named buckets, users and roles: the map names a version of the catalog */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/bytes.h"
+#include "base/feature.h"
 #include "base/hash.h"
 #include "proto/codec_internal.h"
 #include "proto/map.pb-c.h"
@@ -303,7 +304,7 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	ret->replicas_staged = pb->replicas_staged;
 	ret->name = codec_get_bytes(&pb->name);
 	ret->epoch = pb->epoch;
-	ret->feature_level = pb->feature_level;
+	ret->feature_level = feature_level_raised(pb->feature_level);
 	ret->catalog_version = pb->catalog_version;
 	ret->catalog_change = codec_get_bytes(&pb->catalog_change);
 	ret->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,

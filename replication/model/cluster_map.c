@@ -245,7 +245,8 @@ enum kv_status cluster_map_check_next(const struct map_desc *present, const stru
 	if (present->replicas != next->replicas && next->feature_level < FEATURE_SHAPE)
 		return error_set(err, KV_INVALID, "a change of the replication factor needs feature level %u",
 				 FEATURE_SHAPE);
-	if (next->feature_level < present->feature_level)
+	/* A node that had missed a finalize has raised its own map, and then learns the one that the others have. */
+	if (next->feature_level < present->feature_level && present->feature_level != LEVEL_ADOPTED)
 		return error_set(err, KV_INVALID, "the feature level cannot decrease");
 	for (uint32_t i = 0; i < present->node_count; i++) {
 		enum kv_status status = check_next_node(&present->nodes[i], desc_node(next, (node_id)i), err);

@@ -2,6 +2,7 @@
 #include "replication/plan/map_image.h"
 
 #include "base/bytes.h"
+#include "base/feature.h"
 #include "base/hash.h"
 
 enum {
@@ -289,7 +290,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	map.partitions = reader_le32(&r);
 	map.replicas = reader_le32(&r);
 	map.paused = reader_u8(&r) != 0;
-	map.feature_level = reader_le64(&r);
+	map.feature_level = feature_level_raised(reader_le64(&r));
 	map.node_count = reader_le32(&r);
 	struct map_node *nodes = get_table(&r, arena, &map);
 	map.voter_count = reader_le32(&r);

@@ -7,5 +7,5 @@ const struct release release = {
 	.version = KVD_VERSION,
 	.proto_min = PROTO_VERSION_MIN,
 	.proto_max = PROTO_VERSION_MAX,
-	.feature_level = 11,
+	.feature_level = 12,
 };
