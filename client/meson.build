@@ -66,8 +66,13 @@ endforeach
 
 # The programs of docs/guide/client-api.md and docs/guide/watch.md, built as a user builds them.
 if with_tests
-  client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
-  event_loop = executable('event_loop', '../docs/examples/event_loop.c', dependencies: [client_shared_dep, event_dep], install: false)
-  example_service = executable('service', '../docs/examples/service.c', dependencies: [client_shared_dep, event_dep, event_http_dep], install: false)
-  follow_config = executable('follow_config', '../docs/examples/follow_config.c', dependencies: client_shared_dep, install: false)
+  as_a_user = '-UKV_STATUS_ATTRIBUTES'
+  client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep,
+    c_args: as_a_user, install: false)
+  event_loop = executable('event_loop', '../docs/examples/event_loop.c', dependencies: [client_shared_dep, event_dep],
+    c_args: as_a_user, install: false)
+  example_service = executable('service', '../docs/examples/service.c', dependencies: [client_shared_dep, event_dep, event_http_dep],
+    c_args: as_a_user, install: false)
+  follow_config = executable('follow_config', '../docs/examples/follow_config.c', dependencies: client_shared_dep,
+    c_args: as_a_user, install: false)
 endif

@@ -252,12 +252,13 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		if (status == KV_OK)
 			status = find_packed_rows(r);
 		if (status == KV_INTERNAL)
-			error_set(
+			(void)error_set(
 				err, KV_INTERNAL,
 				"this build of RocksDB returns wrong results for cache-only reads; install the packaged "
 				"build");
 		else if (status != KV_OK)
-			error_set(err, status, "cannot use the store in %.100s: %s", c.path, r->failure.message);
+			(void)error_set(err, status, "cannot use the store in %.100s: %s", c.path,
+					r->failure.message);
 	}
 	if (status == KV_OK && !c.read_only &&
 	    !sync_file_begin(&r->sync_file, r->directory, rocksdb_get_latest_sequence_number(r->db)))

@@ -61,7 +61,7 @@ static void batch_write(struct store_rocks *r, rocksdb_writebatch_t *batch, bool
 	char *message = NULL;
 	rocksdb_write(r->db, sync ? r->write_synced : r->write_unsynced, batch, &message);
 	if (message)
-		store_rocks_fail(r, "write", message);
+		(void)store_rocks_fail(r, "write", message);
 }
 
 /** Counts the records of the part. True if it has the store's first packed row. */

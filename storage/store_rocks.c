@@ -76,7 +76,7 @@ enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *m
 	int error = pthread_mutex_lock(&r->failure_mutex);
 	KV_ASSERT(error == 0);
 	if (r->failure.status == KV_OK) {
-		error_set(&r->failure, status, "%s: %s", what, rocks_dir_strip(r->path, message));
+		(void)error_set(&r->failure, status, "%s: %s", what, rocks_dir_strip(r->path, message));
 		atomic_store(&r->failed, (int)status);
 	}
 	error = pthread_mutex_unlock(&r->failure_mutex);

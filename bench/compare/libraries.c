@@ -161,7 +161,7 @@ static enum kv_status outcome(struct call *c)
 static enum kv_status open_put_close(struct call *c)
 {
 	struct kv_client *own = open_client();
-	kv_put(own, &c->options, c->key, c->value, NULL, &err);
+	(void)kv_put(own, &c->options, c->key, c->value, NULL, &err);
 	kv_close(own, 0);
 	on_done(client, &err, NULL, NULL);
 	return KV_OK;

@@ -151,13 +151,14 @@ static void follow_changes(struct archiver *a)
 		if (status == KV_OK) {
 			take_change(a, change);
 		} else if (status != KV_DEADLINE && status != KV_UNAVAILABLE) {
-			error_set(&why, status, "cannot follow the changes: %.200s", err.message);
+			(void)error_set(&why, status, "cannot follow the changes: %.200s", err.message);
 			term_end(t, &why);
 		}
 		if (t->once && (a->requested == 0 || status == KV_OK)) {
 			heard_us = clock_mono_us();
 		} else if (t->once && clock_mono_us() - heard_us > ONCE_PATIENCE_MS * USEC_PER_MSEC) {
-			error_set(&why, KV_UNAVAILABLE, "the cluster did not complete a mark; run kvctl doctor");
+			(void)error_set(&why, KV_UNAVAILABLE,
+					"the cluster did not complete a mark; run kvctl doctor");
 			term_end(t, &why);
 		}
 	}

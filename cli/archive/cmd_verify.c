@@ -172,10 +172,11 @@ static void check_numbers(struct verify_check *c, const struct mark_list *marks)
 	for (const struct mark_id *id = marks->ids; id != marks->ids + marks->count; id++) {
 		struct error problem;
 		if (id->number == expected + 1)
-			error_set(&problem, KV_NOT_FOUND, "mark %llu is missing", (unsigned long long)expected);
+			(void)error_set(&problem, KV_NOT_FOUND, "mark %llu is missing",
+					(unsigned long long)expected);
 		else
-			error_set(&problem, KV_NOT_FOUND, "marks %llu to %llu are missing",
-				  (unsigned long long)expected, (unsigned long long)id->number - 1);
+			(void)error_set(&problem, KV_NOT_FOUND, "marks %llu to %llu are missing",
+					(unsigned long long)expected, (unsigned long long)id->number - 1);
 		if (id->number > expected)
 			add_problem(c, problem.message);
 		expected = MAX(expected, id->number + 1);

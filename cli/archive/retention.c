@@ -135,7 +135,7 @@ static void check_mark(struct term *t, struct mark_id id)
 	struct error damage, why;
 	if (!archive_is_damage(inspect_mark(t, id, &damage)))
 		return;
-	error_set(&why, KV_CORRUPT, "the newest mark cannot be restored: %.200s", damage.message);
+	(void)error_set(&why, KV_CORRUPT, "the newest mark cannot be restored: %.200s", damage.message);
 	t->damaged = true;
 	term_end(t, &why);
 }

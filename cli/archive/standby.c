@@ -61,8 +61,9 @@ static int become_standby(struct standby *s, struct restore_target *target)
 	if (code != 0)
 		return code;
 	code = check_new(s->ctl, target, entries); /* a writer may have come between the two */
-	if (code != 0)
-		kv_standby_end(s->ctl->client, NULL);
+	struct kv_error err;
+	if (code != 0 && kv_standby_end(s->ctl->client, &err) != KV_OK)
+		ctl_say(s->ctl, "the cluster is still a standby, and refuses writes: %s", err.message);
 	s->empty = code == 0 && target->empty;
 	return code;
 }
@@ -161,7 +162,7 @@ static enum kv_status report(struct standby *s, struct kv_error *err)
 	return status;
 }
 
-void standby_check(struct standby *s) { report(s, NULL); }
+void standby_check(struct standby *s) { (void)report(s, NULL); }
 
 /* ---- The catalog ---- */
 

@@ -60,7 +60,7 @@ static bool is_final(enum kv_status status)
 bool term_retry_request(struct term *t, unsigned failures, const char *what, const struct kv_error *err)
 {
 	struct error why;
-	error_set(&why, err->status, "cannot %s: %.200s", what, err->message);
+	(void)error_set(&why, err->status, "cannot %s: %.200s", what, err->message);
 	if (is_final(err->status))
 		term_end(t, &why);
 	return back_off(t, failures, &why);
@@ -74,7 +74,7 @@ bool term_renew(struct term *t)
 	struct error why;
 	enum kv_status status = kv_archive_report(t->ctl->client, t->lock_token, t->mark_ms, &err);
 	if (status != KV_OK && is_final(status)) {
-		error_set(&why, status, "cannot renew the archive lock: %.200s", err.message);
+		(void)error_set(&why, status, "cannot renew the archive lock: %.200s", err.message);
 		term_end(t, &why);
 	}
 	return status == KV_OK;
@@ -86,8 +86,8 @@ static void look_for_successor(struct term *t)
 	struct error why;
 	if (kv_archive_info(t->ctl->client, &info, NULL) != KV_OK || info.token <= t->lock_token)
 		return;
-	error_set(&why, KV_CONDITION_FAILED, "the storage fails, and a spare has taken over (%.150s)",
-		  info.archiver);
+	(void)error_set(&why, KV_CONDITION_FAILED, "the storage fails, and a spare has taken over (%.150s)",
+			info.archiver);
 	term_end(t, &why);
 }
 
@@ -113,7 +113,7 @@ enum kv_status term_release(struct term *t, struct error *err)
 	term_end(t, NULL);
 	pthread_join(t->renewer, NULL);
 	if (t->why.status != KV_CONDITION_FAILED)
-		kv_archive_unlock(t->ctl->client, t->lock_token, NULL); /* or it expires */
+		(void)kv_archive_unlock(t->ctl->client, t->lock_token, NULL); /* or it expires */
 	*err = t->why;
 	return t->why.status;
 }

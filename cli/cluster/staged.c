@@ -87,8 +87,8 @@ enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, st
 		s->epoch = after.epoch;
 		if (before.epoch == after.epoch && after.epoch >= epoch)
 			return KV_OK;
-		kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL,
-			NULL); /* whose response announces a newer map */
+		(void)kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL,
+			      NULL); /* whose response announces a newer map */
 	}
 	*err = (struct kv_error){.status = KV_UNAVAILABLE,
 				 .message = "no node has sent the newest cluster map; try again"};

@@ -128,7 +128,7 @@ int cmd_put(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
-	kv_put(ctl->client, &options, kv_slice_str(ctl->operands[0]), ctl_slice(value), &item, &err);
+	(void)kv_put(ctl->client, &options, kv_slice_str(ctl->operands[0]), ctl_slice(value), &item, &err);
 	return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 }
 
@@ -188,7 +188,7 @@ int cmd_del(struct ctl *ctl)
 	struct kv_error err;
 	if (count == 1) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
-		kv_del(ctl->client, &options, kv_slice_str(ctl->operands[0]), &item, &err);
+		(void)kv_del(ctl->client, &options, kv_slice_str(ctl->operands[0]), &item, &err);
 		return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 	}
 	CLEANUP(free_ptr) struct kv_outcome *outcomes = run_batch(ctl, KEY_BATCH_DELETE, &options);

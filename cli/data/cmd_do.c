@@ -131,7 +131,7 @@ static void run(struct ctl *ctl, const struct kv_options *options, const struct 
 		if (waits)
 			words[at] = ctl_slice(buf_slice(&seconds));
 		kv_item_release(item);
-		kv_command(ctl->client, options, words, count, item, err);
+		(void)kv_command(ctl->client, options, words, count, item, err);
 		now_us = clock_mono_us();
 	} while (now_us < until_us && !interrupt_pending() && err->status == KV_OK &&
 		 kv_reply_next(item->value, &(size_t){0}, &first) && first.kind == KV_REPLY_NULL);

@@ -210,10 +210,10 @@ int cmd_ledger_restore(struct ctl *ctl)
 		if (is_loser && !args_given(&ctl->args, FLAG_TTL))
 			options.ttl_ms = ttl_left_ms(ctl, &entry);
 		if (kv_ledger_is_delete(ledger))
-			kv_del(ctl->client, &options, kv_slice_str(key), &item, &err);
+			(void)kv_del(ctl->client, &options, kv_slice_str(key), &item, &err);
 		else
-			kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value,
-				     &item, &err);
+			(void)kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger),
+					   entry.value, &item, &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
 		if (code == 0 && is_loser && RATE_LIMIT_RETRY(&err, kv_ledger_dismiss(ledger, &err)) != KV_OK)
 			code = ctl_fail(

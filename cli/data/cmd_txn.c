@@ -299,7 +299,7 @@ int cmd_txn(struct ctl *ctl)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	write_begin_once();
-	kv_txn_commit(ctl->client, &options, txn, &item, &err);
+	(void)kv_txn_commit(ctl->client, &options, txn, &item, &err);
 	kv_txn_free(txn);
 	return write_end_once(ctl, &err, report(ctl, &document, &err, &item));
 }

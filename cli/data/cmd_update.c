@@ -33,7 +33,7 @@ int cmd_cas(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
-	kv_put(ctl->client, &options, first_key(ctl), ctl_slice(value), &item, &err);
+	(void)kv_put(ctl->client, &options, first_key(ctl), ctl_slice(value), &item, &err);
 	return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 }
 
@@ -115,9 +115,9 @@ int cmd_incr(struct ctl *ctl)
 	update.keep_ttl = ctl->args.keep_ttl;
 	write_begin_once();
 	if (options.ttl_ms)
-		kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
+		(void)kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
 	else
-		kv_add(ctl->client, &options, first_key(ctl), delta, NULL, &item, &err);
+		(void)kv_add(ctl->client, &options, first_key(ctl), delta, NULL, &item, &err);
 	return write_end_once(ctl, &err, write_finish(ctl, ctl->operands[0], "value", &err, &item));
 }
 
@@ -136,7 +136,7 @@ int cmd_append(struct ctl *ctl)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	write_begin_once();
-	kv_append(ctl->client, &options, first_key(ctl), ctl_slice(value), NULL, &item, &err);
+	(void)kv_append(ctl->client, &options, first_key(ctl), ctl_slice(value), NULL, &item, &err);
 	return write_end_once(ctl, &err, write_finish(ctl, ctl->operands[0], "size", &err, &item));
 }
 

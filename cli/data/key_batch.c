@@ -47,11 +47,11 @@ static void send_round(struct key_batch *b, size_t size)
 	}
 
 	if (b->verb == KEY_BATCH_GET)
-		kv_mget(b->client, b->options, keys, size, outcomes, NULL);
+		(void)kv_mget(b->client, b->options, keys, size, outcomes, NULL);
 	else if (b->verb == KEY_BATCH_PUT)
-		kv_mput(b->client, b->options, pairs, size, outcomes, NULL);
+		(void)kv_mput(b->client, b->options, pairs, size, outcomes, NULL);
 	else
-		kv_mdel(b->client, b->options, keys, size, outcomes, NULL);
+		(void)kv_mdel(b->client, b->options, keys, size, outcomes, NULL);
 
 	for (size_t i = 0; i < size; i++) {
 		kv_item_release(&b->outcomes[round[i]].item);

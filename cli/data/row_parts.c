@@ -33,8 +33,8 @@ void row_parts_abandon(struct row_writer *w)
 	struct error why;
 	if (!w->joined.row.more)
 		return;
-	error_set(&why, KV_INVALID, "part %u of the collection is missing, so none of it was stored",
-		  w->joined.row.part + 1);
+	(void)error_set(&why, KV_INVALID, "part %u of the collection is missing, so none of it was stored",
+			w->joined.row.part + 1);
 	refuse_parts(w, why.message);
 }
 

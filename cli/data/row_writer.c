@@ -172,7 +172,7 @@ enum kv_status row_writer_drain(struct row_writer *w)
 
 int row_writer_finish(struct row_writer *w)
 {
-	row_writer_drain(w);
+	(void)row_writer_drain(w);
 	if (w->has_summary)
 		summarise(w);
 	if (w->mode == ROW_WRITER_DRY_RUN)

@@ -228,7 +228,7 @@ enum kv_status snapshot_salvage(struct snapshot *s, struct kv_client *client, co
 	s->parts.read = read_page;
 	if (search.error.status == KV_OK && ask(&search.copy, NULL, 0, &search.batch, &search.error) == KV_OK &&
 	    root_in(&search.batch).stamp != root_in(&s->item).stamp)
-		error_set(&search.error, KV_CONFLICT, "the collection has changed while it was read");
+		(void)error_set(&search.error, KV_CONFLICT, "the collection has changed while it was read");
 	kv_item_release(&search.batch);
 	*err = search.error;
 	return err->status;

@@ -86,6 +86,6 @@ void staging_end(struct staging *s)
 {
 	s->options.timeout_ms = 0; /* its TTL does the same */
 	if (s->exists)
-		kv_del(s->client, &s->options, ctl_slice(buf_slice(&s->name)), NULL, NULL);
+		(void)kv_del(s->client, &s->options, ctl_slice(buf_slice(&s->name)), NULL, NULL);
 	buf_release(&s->name);
 }

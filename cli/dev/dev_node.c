@@ -333,7 +333,7 @@ bool dev_node_has_failed(struct dev_node *node, struct error *err)
 	node->child = 0;
 	last_words(node, &words);
 	keep_reason(&words);
-	error_set(err, KV_IO, "%s exited during startup: %s", node->name, buf_cstr(&words));
+	(void)error_set(err, KV_IO, "%s exited during startup: %s", node->name, buf_cstr(&words));
 	return true;
 }
 

@@ -192,7 +192,7 @@ static int copy_databases(struct ctl *ctl, struct redis_source *source, json_t *
 		if (source->seen == 0)
 			ctl_say(ctl, "database %s of this server has no keys", name);
 	}
-	row_writer_drain(load.writer);
+	(void)row_writer_drain(load.writer);
 	CLEANUP(json_release) json_t *left = redis_source_say_left(source, ctl, buckets);
 	row_writer_describe(load.writer, left);
 	return finish(&load);

@@ -70,7 +70,7 @@ static void explain_exit(struct redis_dump *dump, const char *program, struct er
 		initialized |= strstr(line, "Server initialized") != NULL;
 	}
 	reason = reason ? reason + strlen(" # ") : "it exited";
-	error_set(
+	(void)error_set(
 		err, KV_INVALID,
 		"%s cannot read this dump (%.*s); it must be whole, and the server as new as the one that wrote it",
 		program, (int)MIN(strcspn(reason, "\n"), (size_t)110), reason);
@@ -84,7 +84,7 @@ static bool try_server(struct redis_dump *dump, const char *program, int fd, str
 	int result = 0;
 	start(dump, program, fd);
 	if (dump->pid < 0) {
-		error_set(err, KV_IO, "cannot start %s: %s", program, strerror(errno));
+		(void)error_set(err, KV_IO, "cannot start %s: %s", program, strerror(errno));
 		return false;
 	}
 	for (; waitpid(dump->pid, &result, WNOHANG) == 0; poll(NULL, 0, POLL_MS)) {
@@ -112,9 +112,10 @@ enum kv_status redis_dump_serve(struct redis_dump *dump, int fd, struct error *e
 	/* A server that finds no file would start empty. */
 	if (access("/proc/self/fd", X_OK) != 0 || symlink("/proc/self/fd/0", link) != 0)
 		return error_set(err, KV_IO, "cannot link %s to /proc/self/fd: %s", link, strerror(errno));
-	error_set(err, KV_UNSUPPORTED,
-		  "reading a Redis dump needs redis-server or valkey-server in PATH. Install one, or start one "
-		  "on this file elsewhere and run 'kvctl load redis://HOST --all-databases'");
+	(void)error_set(
+		err, KV_UNSUPPORTED,
+		"reading a Redis dump needs redis-server or valkey-server in PATH. Install one, or start one "
+		"on this file elsewhere and run 'kvctl load redis://HOST --all-databases'");
 	if (!try_server(dump, "redis-server", fd, err) && !try_server(dump, "valkey-server", fd, err))
 		return err->status;
 	return interrupt_pending() ? error_set(err, KV_CLOSED, "interrupted") : KV_OK;

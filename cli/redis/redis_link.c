@@ -63,8 +63,8 @@ static size_t transfer(struct redis_link *link, bool writes, void *bytes, size_t
 		return (size_t)moved;
 	const char *hint = link->tls ? "; if it needs a client certificate, add ?ssl_certfile=PATH&ssl_keyfile=PATH"
 				     : "; if it needs TLS, use rediss://";
-	error_set(err, KV_IO, "cannot %s Redis: %.100s%s", writes ? "write to" : "read from", last_error(),
-		  link->answered ? "" : hint);
+	(void)error_set(err, KV_IO, "cannot %s Redis: %.100s%s", writes ? "write to" : "read from", last_error(),
+			link->answered ? "" : hint);
 	return 0;
 }
 
@@ -111,7 +111,7 @@ enum kv_status redis_link_receive(struct redis_link *link, redisReply **ret, str
 			return KV_IO;
 		redisReaderFeed(reader, bytes, size);
 	}
-	error_set(err, KV_IO, "cannot read from Redis: %s", reader->errstr);
+	(void)error_set(err, KV_IO, "cannot read from Redis: %s", reader->errstr);
 	return KV_IO;
 }
 
@@ -166,7 +166,7 @@ static enum kv_status start_tls(struct redis_link *link, const struct redis_url 
 	forget_errors();
 	const char *bad_file = load_files(context, url);
 	if (bad_file)
-		error_set(err, KV_IO, "cannot use %.120s for TLS: %.90s", bad_file, last_error());
+		(void)error_set(err, KV_IO, "cannot use %.120s for TLS: %.90s", bad_file, last_error());
 	else
 		link->tls = SSL_new(context);
 	SSL_CTX_free(context);

@@ -447,12 +447,13 @@ static enum kv_status next_key(struct redis_source *s, struct row *row, struct e
 		return KV_NOT_FOUND;
 	struct error why;
 	if (s->types[index] != VALUE_STRING)
-		error_set(&why, KV_INVALID,
-			  "reading its %llu MiB would take Redis above maxmemory; raise that limit for the load",
-			  (unsigned long long)size >> 20);
+		(void)error_set(
+			&why, KV_INVALID,
+			"reading its %llu MiB would take Redis above maxmemory; raise that limit for the load",
+			(unsigned long long)size >> 20);
 	else
-		error_set(&why, KV_INVALID, "the value has %llu bytes, and kvd stores at most %u MiB",
-			  (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
+		(void)error_set(&why, KV_INVALID, "the value has %llu bytes, and kvd stores at most %u MiB",
+				(unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
 	return redis_source_blame(key, why.message, err);
 }
 

@@ -62,7 +62,7 @@ static bool note_difference(struct redis_sync_pass *p, const struct row *row, co
 	s->different += !row->tombstone;
 	if (!s->writer && s->extra + s->different <= REDIS_SYNC_SHOWN_MAX) {
 		struct error why;
-		redis_source_blame(buf_slice(&row->key), what, &why);
+		(void)redis_source_blame(buf_slice(&row->key), what, &why);
 		ctl_say(s->ctl, "database %u: %s", p->database, why.message);
 	}
 	return s->writer != NULL;
@@ -267,7 +267,7 @@ static enum kv_status take_row(struct redis_sync_pass *p, struct row *row, struc
 	const char *flaw = redis_bucket_key_flaw(buf_slice(&row->key));
 	p->sync->keys += !row->tombstone && row->part <= 1;
 	if (flaw && !row->tombstone && row->part <= 1) {
-		redis_source_blame(buf_slice(&row->key), flaw, err);
+		(void)redis_source_blame(buf_slice(&row->key), flaw, err);
 		reject(p, err);
 	}
 	if (flaw)

@@ -22,7 +22,7 @@ int archive_intent_declare(struct ctl *ctl)
 		return ctl_fail(ctl, "cannot record that this cluster needs an archive", &err);
 	if (token == 0)
 		return 0;
-	kv_archive_unlock(ctl->client, token, NULL); /* or it expires */
+	(void)kv_archive_unlock(ctl->client, token, NULL); /* or it expires */
 	ctl_say(ctl,
 		"this cluster is not archived yet, and warns until kvctl archive run works on a URL of its own; "
 		"if it needs no archive, run kvctl archive end");

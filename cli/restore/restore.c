@@ -151,7 +151,7 @@ static int write_rows(struct restore *r, struct row_writer *writer)
 	r->damaged = rows.damaged;
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
-	row_writer_drain(writer);
+	(void)row_writer_drain(writer);
 	r->expired = row_writer_expired(writer);
 	return row_writer_exit_code(writer);
 }

@@ -159,5 +159,5 @@ int restore_lease_take(struct restore_lease *c, struct ctl *ctl)
 void restore_lease_end(struct restore_lease *c, struct ctl *ctl)
 {
 	if (c->held)
-		store(c, ctl, LEASE_ENDED, &(struct kv_error){0});
+		(void)store(c, ctl, LEASE_ENDED, &(struct kv_error){0});
 }

@@ -233,7 +233,7 @@ void restore_progress_reach(struct restore_progress *p, struct ctl *ctl, struct 
 	p->seen = pieces;
 	if (clock_mono_us() < p->due_us)
 		return;
-	row_writer_drain(writer);
+	(void)row_writer_drain(writer);
 	/* A source that is read in several passes may have had the flaw in any piece. */
 	if (row_writer_failures(writer) + damaged == 0 && !interrupt_pending()) {
 		note_done(p, pieces);

@@ -38,7 +38,7 @@ void folder_begin(struct folder *f, const char *path)
 	(void)buf_cstr(&f->temporary);
 	if (mkdtemp((char *)f->temporary.data))
 		return;
-	io_error(&f->err, "create", path);
+	(void)io_error(&f->err, "create", path);
 	buf_clear(&f->temporary);
 }
 
@@ -53,7 +53,7 @@ void folder_put(struct folder *f, const char *place, const char *name, struct sl
 		return;
 	buf_printf(&path, "/%s", name);
 	if (!fill(open(buf_cstr(&path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode), text))
-		io_error(&f->err, "write", buf_cstr(&path));
+		(void)io_error(&f->err, "write", buf_cstr(&path));
 }
 
 static int sync_directory(const char *path, const struct stat *about, int kind, struct FTW *at)

@@ -55,9 +55,9 @@ static bool write_next(struct verify_any_writer *w, struct verify_any_key *k)
 	o.level = rng_below(&w->rng, 2) ? KV_LEVEL_SESSION : KV_LEVEL_EVENTUAL;
 	snprintf(value, sizeof value, "%" PRIu32, number);
 	if (number % DELETE_EVERY == 0)
-		kv_del(client_of(w), &o, kv_slice_str(k->name), &item, &err);
+		(void)kv_del(client_of(w), &o, kv_slice_str(k->name), &item, &err);
 	else
-		kv_put(client_of(w), &o, kv_slice_str(k->name), kv_slice_str(value), &item, &err);
+		(void)kv_put(client_of(w), &o, kv_slice_str(k->name), kv_slice_str(value), &item, &err);
 	bool done = err.status == KV_OK;
 	k->sent += done || err.in_doubt;
 	k->acknowledged = done ? number : k->acknowledged;

@@ -83,9 +83,9 @@ static bool write_key(struct verify_scan *s)
 	if (op->kind == HISTORY_PUT) {
 		op->value = ++s->values;
 		verify_value_write(op->value, op->key, &value);
-		kv_put(any_client(s), &o, key, public_slice(buf_slice(&value)), &item, &err);
+		(void)kv_put(any_client(s), &o, key, public_slice(buf_slice(&value)), &item, &err);
 	} else {
-		kv_del(any_client(s), &o, key, &item, &err);
+		(void)kv_del(any_client(s), &o, key, &item, &err);
 	}
 	if (err.status == KV_OK)
 		op->version = (struct stamp){.hi = item.version.hlc, .lo = item.version.id};

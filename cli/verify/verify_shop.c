@@ -137,7 +137,7 @@ static enum shop_reply receive(struct shopper *w)
 	}
 	if (reply->type != REDIS_REPLY_ERROR)
 		return reply->type == REDIS_REPLY_STRING ? SHOP_FOUND : SHOP_DONE;
-	redis_reply_unexpected("a command", reply, &w->failure);
+	(void)redis_reply_unexpected("a command", reply, &w->failure);
 	return redis_reply_is_error(reply, "TRYAGAIN") ? SHOP_REFUSED : SHOP_IN_DOUBT;
 }
 
@@ -367,7 +367,7 @@ static bool audit_key(struct shop_audit *a, struct redis_link *link, uint32_t cu
 	if (redis_link_receive(link, &reply, &a->failure) != KV_OK)
 		return false;
 	if (reply->type == REDIS_REPLY_ERROR) {
-		redis_reply_unexpected("a strong read", reply, &a->failure);
+		(void)redis_reply_unexpected("a strong read", reply, &a->failure);
 		return false;
 	}
 	const struct customer_keys found = keys_in(reply, customer);

@@ -202,7 +202,7 @@ static enum kv_status client_send(struct verify_transfer_client *c, const struct
 	kv_item_release(&item);
 	struct kv_error ignored; /* verify_transfers_close asks again */
 	if (open && id.client && percent(c, RETRY_PERCENT))
-		ask_outcome(t, kv, r, &id, &ignored);
+		(void)ask_outcome(t, kv, r, &id, &ignored);
 	return err.status;
 }
 

@@ -23,7 +23,7 @@ static enum kv_status ask_once(struct kv_client *client, const struct msg *m, st
 	call.request.msg = *m;
 	status = call_run(client, &call, err);
 	if (status == KV_UNSUPPORTED)
-		client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
+		(void)client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
 	if (status == KV_OK)
 		*ret = call.request.reply;
 	return status;

@@ -87,7 +87,7 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 
 	CLEANUP(free_ptr) struct call *calls = calloc(b->count + 1, sizeof *calls);
 	if (!calls) {
-		client_no_memory(&why);
+		(void)client_no_memory(&why);
 		return refuse_all(b, &why, err);
 	}
 	CLEANUP(free_ptr) struct call **sent = xcalloc(b->count + 1, sizeof(struct call *));

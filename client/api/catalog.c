@@ -118,9 +118,9 @@ static void explain_denial(struct kv_client *client, const char *name, unsigned 
 {
 	struct kv_login *login = NULL;
 	if (kv_whoami(client, timeout_ms, &login, NULL) == KV_OK && login->user)
-		client_error(err, KV_DENIED,
-			     "user %s needs the role admin to create bucket %.64s; ask an admin to create it",
-			     login->user, name ? name : "");
+		(void)client_error(err, KV_DENIED,
+				   "user %s needs the role admin to create bucket %.64s; ask an admin to create it",
+				   login->user, name ? name : "");
 	kv_login_free(login);
 }
 

@@ -152,16 +152,17 @@ static void take_reply(struct kv_item *item, struct kv_error *err)
 	enum failure_kind failure = resp_failure_decode(reply, &reason);
 	if (failure != FAILURE_NONE) {
 		enum kv_status status = failure == FAILURE_TOO_LARGE ? KV_TOO_LARGE : KV_INVALID;
-		client_error(err, failure == FAILURE_WRONG_TYPE ? KV_WRONG_TYPE : status, "%.*s", (int)reason.size,
-			     (const char *)reason.data);
+		(void)client_error(err, failure == FAILURE_WRONG_TYPE ? KV_WRONG_TYPE : status, "%.*s",
+				   (int)reason.size, (const char *)reason.data);
 	} else if (reply.size >= FRAMING_SIZE) {
-		client_ok(err);
+		(void)client_ok(err);
 	} else if (err->status == KV_OK) {
-		client_error(err, KV_IN_DOUBT, "the command was applied, but its reply was lost; do not repeat it");
+		(void)client_error(err, KV_IN_DOUBT,
+				   "the command was applied, but its reply was lost; do not repeat it");
 		err->in_doubt = true;
 		err->write = item->write;
 	} else if (kv_item_refusal(item) == KV_REFUSAL_UNKNOWN) {
-		client_error(
+		(void)client_error(
 			err, KV_CONFLICT,
 			"the command changed nothing, and its reply was lost; send it again with a new request ID");
 	}
@@ -175,14 +176,14 @@ enum kv_status kv_command(struct kv_client *client, const struct kv_options *opt
 	struct kv_error result = {0};
 	const struct coll_blocking *blocking = count > 0 ? coll_blocking_find(slice_in(words[0])) : NULL;
 	if (blocking)
-		command_wait(client, options, blocking, words, count, &item, &result);
+		(void)command_wait(client, options, blocking, words, count, &item, &result);
 	bool runs = !blocking && prepare(&c, options, words, count, &result) == KV_OK;
 	for (uint32_t tries = 1; runs; tries++) {
 		kv_item_release(&item);
 		if (c.txn)
-			kv_txn_commit(client, &c.options, c.txn, &item, &result);
+			(void)kv_txn_commit(client, &c.options, c.txn, &item, &result);
 		else
-			call_one(client, &c.what, &c.options, &item, &result);
+			(void)call_one(client, &c.what, &c.options, &item, &result);
 		take_reply(&item, &result);
 		runs = result.status == KV_CONFLICT && kv_item_refusal(&item) == KV_REFUSAL_UNKNOWN &&
 		       !c.options.write && tries < client->engine.config.retry_attempts;

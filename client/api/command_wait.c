@@ -77,7 +77,7 @@ static void attempt(struct kv_client *client, const struct kv_options *o, const 
 		struct kv_reply reply = {0};
 		if (due) {
 			kv_item_release(item);
-			kv_command(client, o, words, count, item, err);
+			(void)kv_command(client, o, words, count, item, err);
 		}
 		bool contended = err->status == KV_CONFLICT && !err->in_doubt;
 		bool empty = err->status == KV_OK && kv_reply_next(item->value, &(size_t){0}, &reply) &&

@@ -70,7 +70,8 @@ static enum kv_status ask(struct kv_client *client, struct call *call, uint16_t 
 	call->request.msg.client_query = *query;
 	status = call_run(client, call, err);
 	if (status == KV_UNSUPPORTED)
-		client_error(err, status, "the node cannot list or close connections; upgrade it to kvd 0.4.0");
+		(void)client_error(err, status,
+				   "the node cannot list or close connections; upgrade it to kvd 0.4.0");
 	return status;
 }
 

@@ -75,7 +75,7 @@ static bool goes_on(struct get_newer_wait *w)
 		return engine_submit(&w->client->engine, &r, 1, &r->error) == KV_OK;
 	}
 	if (read)
-		client_error(&r->error, KV_DEADLINE, "the key did not change within %u ms", w->wait_ms);
+		(void)client_error(&r->error, KV_DEADLINE, "the key did not change within %u ms", w->wait_ms);
 	else
 		r->error.status = KV_UNAVAILABLE;
 	return false;

@@ -163,8 +163,8 @@ static void name_node(const struct kv_ledger *l, node_id node, struct kv_error *
 {
 	const struct kv_error cause = *err;
 	struct slice name = ledger_map(l)->nodes[node].name;
-	client_error(err, cause.status, "cannot read the ledger of node %.*s: %s", (int)name.size,
-		     name.size > 0 ? (const char *)name.data : "", cause.message);
+	(void)client_error(err, cause.status, "cannot read the ledger of node %.*s: %s", (int)name.size,
+			   name.size > 0 ? (const char *)name.data : "", cause.message);
 }
 
 static enum kv_status fetch_page(struct kv_ledger *l, node_id node, struct kv_error *err)

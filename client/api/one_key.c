@@ -257,7 +257,7 @@ static void async_done(struct request *r)
 {
 	struct async_call *call = container_of(r, struct async_call, request);
 	struct kv_item item = call_take_item(r);
-	check_lost(r->error.status, &item, &r->error);
+	(void)check_lost(r->error.status, &item, &r->error);
 	call->callback(call->client, &r->error, &item, call->arg);
 	kv_item_release(&item);
 	free(call);

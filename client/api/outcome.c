@@ -231,9 +231,9 @@ static enum kv_status ask_own_place(struct kv_client *client, struct outcome_sea
 	else if (write_id_bucket(&s->what.write, &bucket))
 		round_ask(round, &bucket);
 	else if (!round_ask_named_buckets(round))
-		client_error(&round->error, KV_INVALID,
-			     "the request ID belongs to a write in another bucket than %u; give that bucket",
-			     s->options.bucket);
+		(void)client_error(&round->error, KV_INVALID,
+				   "the request ID belongs to a write in another bucket than %u; give that bucket",
+				   s->options.bucket);
 	return round_end(round, err);
 }
 

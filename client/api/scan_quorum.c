@@ -58,7 +58,7 @@ static void poll_reset(struct scan_quorum_poll *poll)
 		if (map->moves[i].partition == partition)
 			poll->new_set = set_of(poll, map->moves[i].new_row, map->moves[i].new_count);
 	}
-	client_error(&poll->error, KV_UNAVAILABLE, "too few replicas responded in time");
+	(void)client_error(&poll->error, KV_UNAVAILABLE, "too few replicas responded in time");
 }
 
 static bool is_majority(uint32_t replicas, uint32_t set)
@@ -102,12 +102,12 @@ static bool poll_note(struct scan_quorum_poll *poll, uint32_t index, struct requ
 	if (error.status == KV_OK)
 		(void)!scan_page_check(reply, poll->request, &error);
 	if (error.status == KV_NOT_FOUND) /* the caller would take it for the end of the scan */
-		client_error(&error, KV_INTERNAL, "node %u does not know the partition", r->node);
+		(void)client_error(&error, KV_INTERNAL, "node %u does not know the partition", r->node);
 	/* The node lacks the map, or this client's I/O thread does and therefore has no address for the node. */
 	bool lags = error.status == KV_OK ? reply->msg.epoch < poll->config_epoch
 					  : error.status == KV_INVALID && r->sent_count == 0;
 	if (error.status == KV_OK && !lags && !scan_merge_add(&poll->page->merge, &reply->msg, NULL))
-		client_error(&error, KV_INTERNAL, "node %u sent a malformed scan cursor", r->node);
+		(void)client_error(&error, KV_INTERNAL, "node %u sent a malformed scan cursor", r->node);
 	bool counts = error.status == KV_OK && !lags;
 	poll->quorum->suspect[r->node] = !counts;
 	if (counts) {

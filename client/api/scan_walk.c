@@ -41,7 +41,7 @@ static enum kv_status ask_node(struct scan_walk *walk, const struct msg *m, stru
 	call.request.msg.request = *request;
 	enum kv_status status = call_run(client, &call, err);
 	if (status == KV_UNSUPPORTED && indexed && scan_walk_map(walk)->feature_level < FEATURE_RANGE)
-		client_error(err, status, FEATURE_REFUSAL("the key index needs", FEATURE_RANGE));
+		(void)client_error(err, status, FEATURE_REFUSAL("the key index needs", FEATURE_RANGE));
 	if (status == KV_NOT_FOUND)
 		status = client_error(err, KV_INTERNAL, "the node does not know partition %u", request->partition);
 	if (status == KV_OK)

@@ -103,10 +103,10 @@ static bool answer_get(struct request *get, const struct shared *shared, const s
 
 	get->reply = reply;
 	if (result->status == KV_OK)
-		client_ok(&get->error);
+		(void)client_ok(&get->error);
 	else
-		client_error(&get->error, KV_NOT_FOUND, "%s (from %.80s)", status_text(KV_NOT_FOUND),
-			     shared->address);
+		(void)client_error(&get->error, KV_NOT_FOUND, "%s (from %.80s)", status_text(KV_NOT_FOUND),
+				   shared->address);
 	return true;
 }
 

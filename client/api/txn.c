@@ -79,7 +79,7 @@ static enum kv_status keep(struct kv_txn *txn, struct txn_step step, struct kv_e
 static size_t count_step(struct kv_txn *txn, const struct kv_error *why)
 {
 	if (txn->flaw.status == KV_OK && why->status != KV_OK)
-		client_error(&txn->flaw, why->status, "step %zu: %.200s", txn->count, why->message);
+		(void)client_error(&txn->flaw, why->status, "step %zu: %.200s", txn->count, why->message);
 	return txn->count++;
 }
 
@@ -385,7 +385,7 @@ static void async_done(struct request *r)
 {
 	struct async_txn *call = container_of(r, struct async_txn, request);
 	if (r->msg.opcode == OP_TXN_OUTCOME && r->error.status == KV_OK)
-		check_place(r, &r->error);
+		(void)check_place(r, &r->error);
 	struct kv_item item = take_item(r);
 	call->callback(call->client, &r->error, &item, call->arg);
 	kv_item_release(&item);

@@ -232,7 +232,7 @@ static void notice_cancel(struct kv_watch *w)
 {
 	if (!w->cancelled || w->over)
 		return;
-	client_error(&w->trouble, KV_CLOSED, "the watch was cancelled");
+	(void)client_error(&w->trouble, KV_CLOSED, "the watch was cancelled");
 	w->over = true;
 }
 

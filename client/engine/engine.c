@@ -663,7 +663,7 @@ static void map_done(struct request *r)
 	struct kv_error why = r->error;
 	const struct map_desc *map = why.status == KV_OK ? r->reply->msg.map.map : NULL;
 	if (map && !link_check_map(r->served_by, map)) {
-		client_error(&why, KV_WRONG_CLUSTER, "%s", r->served_by->why);
+		(void)client_error(&why, KV_WRONG_CLUSTER, "%s", r->served_by->why);
 		map = NULL;
 	}
 	if (map && route_adopt(&e->route, r->reply)) {
@@ -676,8 +676,8 @@ static void map_done(struct request *r)
 		e->map_pause_until_us = clock_mono_us() + MAP_PAUSE_MS * USEC_PER_MSEC;
 	}
 	if (why.status == KV_OK && !e->route.map)
-		client_error(&why, KV_NOT_READY,
-			     "the node is not part of a cluster yet: form one with kvctl cluster init");
+		(void)client_error(&why, KV_NOT_READY,
+				   "the node is not part of a cluster yet: form one with kvctl cluster init");
 	reply_unref(r->reply);
 	r->reply = NULL;
 	/* Not earlier: link_check_map may open links, which would reuse R to fetch the map. */

@@ -98,7 +98,7 @@ static void judge_cluster(struct request *r)
 		bool all = true;
 		for (uint32_t i = 0; i < r->engine->links.endpoint_count; i++)
 			all &= r->engine->links.all[i]->foreign;
-		client_error(&r->error, all ? KV_WRONG_CLUSTER : KV_UNAVAILABLE, "%s", other->why);
+		(void)client_error(&r->error, all ? KV_WRONG_CLUSTER : KV_UNAVAILABLE, "%s", other->why);
 	} else if (other) {
 		r->error.status = KV_WRONG_CLUSTER;
 		snprintf(

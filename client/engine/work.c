@@ -28,9 +28,9 @@ static void *run(void *arg)
 	if (fork_generation() != generation)
 		return NULL; /* the function has forked, and the work completes only in the parent */
 	if (status == KV_OK)
-		client_ok(error);
+		(void)client_ok(error);
 	else if (status != error->status)
-		client_error(error, status, "%s", status_text(status));
+		(void)client_error(error, status, "%s", status_text(status));
 	pthread_mutex_lock(&e->lock);
 	w->returned = true;
 	(void)eventfd_write(e->links.wake_fd, 1);

@@ -67,7 +67,7 @@ enum kv_status client_error(struct kv_error *err, enum kv_status status, const c
 /** For an allocation that has failed: fills ERR (may be NULL), and returns KV_OVERLOADED. */
 static inline enum kv_status client_no_memory(struct kv_error *err)
 {
-	client_error(err, KV_OVERLOADED, "the client is out of memory");
+	(void)client_error(err, KV_OVERLOADED, "the client is out of memory");
 	return KV_OVERLOADED;
 }
 

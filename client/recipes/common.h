@@ -74,7 +74,7 @@ enum kv_status recipe_check_key(struct kv_slice key, struct kv_error *err);
 /** Fills ERR, which may be NULL, and returns KV_OVERLOADED. */
 static inline enum kv_status recipe_no_memory(struct kv_error *err)
 {
-	recipe_error(err, KV_OVERLOADED, "the client is out of memory");
+	(void)recipe_error(err, KV_OVERLOADED, "the client is out of memory");
 	return KV_OVERLOADED;
 }
 

@@ -134,7 +134,7 @@ static bool nap(struct lease *l, uint64_t left_ms)
 static void lose(struct lease *l, enum kv_status status, const char *reason)
 {
 	struct kv_error why;
-	recipe_error(&why, status, "the lease on \"%.*s\" is lost: %s", RECIPE_SHOW(l->key), reason);
+	(void)recipe_error(&why, status, "the lease on \"%.*s\" is lost: %s", RECIPE_SHOW(l->key), reason);
 	pthread_mutex_lock(&l->mutex);
 	l->until_us = 0;
 	while (l->on_lost && !l->handed_over && !l->stopping)

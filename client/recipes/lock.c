@@ -37,7 +37,7 @@ static enum kv_status try_turn(struct candidate *c, struct kv_error *err)
 		if (present.value.data)
 			c->holder = kv_item_ref(&present);
 		else
-			site_get(&c->lease->site, recipe_slice(&c->lease->key), &c->holder, NULL);
+			(void)site_get(&c->lease->site, recipe_slice(&c->lease->key), &c->holder, NULL);
 	}
 	return status;
 }
@@ -106,7 +106,7 @@ enum kv_status kv_elect_campaign(struct kv_client *client, const struct kv_lock_
 		*ret_leadership = lock;
 		lease_hand_over(&lock->lease);
 	} else {
-		kv_lock_release(lock, NULL);
+		(void)kv_lock_release(lock, NULL);
 	}
 	return recipe_return(status, &why, err);
 }

@@ -63,7 +63,7 @@ static enum kv_status store(struct once *o, struct lease *lease, struct kv_slice
 			return KV_OK;
 		recipe_pause_ms(RECIPE_POLL_MS);
 	} while (recipe_may_pass(status) && wait_left_ms(&wait) > 0 && !site_is_closed(&o->site));
-	recipe_error(err, KV_IN_DOUBT, "the handler ran, but its result may not be stored: %s", why.message);
+	(void)recipe_error(err, KV_IN_DOUBT, "the handler ran, but its result may not be stored: %s", why.message);
 	err->in_doubt = true;
 	return KV_IN_DOUBT;
 }
@@ -79,8 +79,8 @@ static enum kv_status run_handler(struct once *o, struct lease *lease, struct kv
 	if (status == KV_OK)
 		status = store(o, lease, recipe_slice(&value), err);
 	else
-		recipe_error(err, status, "the handler failed: %s",
-			     attempt.error[0] ? attempt.error : kv_status_text(status));
+		(void)recipe_error(err, status, "the handler failed: %s",
+				   attempt.error[0] ? attempt.error : kv_status_text(status));
 	o->failed = status != KV_OK;
 	return status;
 }
@@ -102,7 +102,7 @@ static enum kv_status try_once(struct once *o, struct kv_error *err)
 			err, KV_UNAVAILABLE,
 			"the handler of \"%.*s\" was not run: its lease was not confirmed; retry later",
 			RECIPE_SHOW(o->key));
-	lease_release(&lease, NULL);
+	(void)lease_release(&lease, NULL);
 	if (o->failed || (status != KV_OK && status != KV_CONDITION_FAILED))
 		return status;
 	status = look(o, err);

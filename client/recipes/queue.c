@@ -164,8 +164,8 @@ void queue_leave(struct queue *q)
 		struct kv_options options = site_options(q->site);
 		/* The ticket goes last, so that the waiter that it wakes finds the list changed. */
 		if (read_list(q, NULL) == KV_OK)
-			edit_list(q, q->line, /* present= */ false, NULL);
-		kv_del(q->site->client, &options, recipe_slice(&q->ticket), NULL, NULL);
+			(void)edit_list(q, q->line, /* present= */ false, NULL);
+		(void)kv_del(q->site->client, &options, recipe_slice(&q->ticket), NULL, NULL);
 	}
 	kv_item_release(&q->list);
 	buf_release(&q->ahead);

@@ -227,9 +227,10 @@ static enum kv_status work_under_lease(struct saga_run *r, const char *id, struc
 	status = lease_try(&r->lease, &present, err);
 	if (status == KV_OK)
 		status = work(r, err);
-	lease_release(&r->lease, NULL);
+	(void)lease_release(&r->lease, NULL);
 	if (status == KV_CONDITION_FAILED)
-		recipe_error(err, status, "another worker has saga \"%.80s\", or this one has lost its lease", id);
+		(void)recipe_error(err, status, "another worker has saga \"%.80s\", or this one has lost its lease",
+				   id);
 	return status;
 }
 

@@ -140,8 +140,9 @@ enum kv_status saga_decode(struct kv_slice key, struct kv_slice value, struct kv
 		return KV_OK;
 	}
 	free(d);
-	recipe_error(err, KV_CORRUPT, "\"%.*s\" is not a saga of this release; delete the key if it is other data",
-		     RECIPE_SHOW(key));
+	(void)recipe_error(err, KV_CORRUPT,
+			   "\"%.*s\" is not a saga of this release; delete the key if it is other data",
+			   RECIPE_SHOW(key));
 	return KV_CORRUPT;
 }
 
@@ -164,7 +165,8 @@ enum kv_status saga_read(const struct site *site, struct kv_slice key, struct kv
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	enum kv_status status = site_get(site, key, &item, err);
 	if (status == KV_NOT_FOUND)
-		recipe_error(err, status, "there is no such saga: it was not started, or has finished and expired");
+		(void)recipe_error(err, status,
+				   "there is no such saga: it was not started, or has finished and expired");
 	if (status != KV_OK)
 		return status;
 	if (ret_version)

@@ -82,7 +82,7 @@ static enum kv_status look_at_file(const char *path, int directory, bool sync, c
 	if (status == KV_IO)
 		status = io_error(err, "read", path, name);
 	else if (status == KV_CLOSED)
-		error_set(err, KV_CLOSED, "it was stopped");
+		(void)error_set(err, KV_CLOSED, "it was stopped");
 	close(fd);
 	return status;
 }

@@ -18,7 +18,7 @@ static enum transport_result result_of(ssize_t size, size_t *ret_size)
 		errno = 0;
 		return TRANSPORT_CLOSED;
 	}
-	if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)
+	if (errno == EAGAIN || errno == EINTR)
 		return TRANSPORT_AGAIN;
 	return errno == ECONNRESET || errno == EPIPE ? TRANSPORT_CLOSED : TRANSPORT_FAILED;
 }

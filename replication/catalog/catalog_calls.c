@@ -158,11 +158,11 @@ static void call_run(struct node_core *core, struct catalog_call *call, const st
 	struct error err = {0};
 	bool lists = call->opcode == OP_CATALOG_LIST;
 	if (!lists && core->map->desc.feature_level < FEATURE_CATALOG) {
-		error_set(&err, KV_REFUSED,
-			  FEATURE_REFUSAL("named buckets, users and roles need", FEATURE_CATALOG));
+		(void)error_set(&err, KV_REFUSED,
+				FEATURE_REFUSAL("named buckets, users and roles need", FEATURE_CATALOG));
 	} else if (!lists && core->map->desc.feature_level < FEATURE_ARCHIVE &&
 		   catalog_change_is_archival(c, &call->change)) {
-		error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
+		(void)error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
 	} else if (!lists && standby_admit_change(c, call->change.kind, call->standby_token, &err) == KV_OK &&
 		   catalog_check(c, &call->change, &err) == KV_OK) {
 		call_propose(core, call, c);
@@ -238,7 +238,7 @@ static void call_spread(struct node_core *core, struct catalog_call *call)
 	} else if (core->now.mono_us >= call->deadline_us) {
 		struct slice name = core->map->desc.nodes[awaited].name;
 		struct error err;
-		error_set(
+		(void)error_set(
 			&err, KV_IN_DOUBT,
 			"the change is committed, but node %.*s did not confirm in time that it is in force there",
 			(int)name.size, name.size > 0 ? (const char *)name.data : "");

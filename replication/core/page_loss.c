@@ -28,6 +28,6 @@ struct error page_loss_error(enum value_type type, struct slice key)
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct error err;
 	page_loss_name(&name, type, key);
-	error_set(&err, KV_CHECK_FAILED, "%s " PAGE_LOST_TEXT, buf_cstr(&name));
+	(void)error_set(&err, KV_CHECK_FAILED, "%s " PAGE_LOST_TEXT, buf_cstr(&name));
 	return err;
 }

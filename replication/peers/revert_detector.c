@@ -102,7 +102,7 @@ static bool proves_rollback_of(const struct revert_detector *w, node_id sender, 
 
 static enum revert_verdict convict(const struct node_core *core, node_id node, struct error *err)
 {
-	error_set(
+	(void)error_set(
 		err, KV_IDENTITY,
 		"the data directory was reverted or is a copy, and may lack acknowledged writes; " ADVICE_KEEP_FILES);
 	return node == core->self ? REVERT_OF_SELF : REVERT_OF_SENDER;
@@ -291,7 +291,7 @@ bool revert_detector_disputes(const struct revert_detector *w, const struct node
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster) || hello->index == core->self ||
 	    !proves_own_rollback(w, core, hello->marks))
 		return false;
-	error_set(
+	(void)error_set(
 		err, KV_NOT_READY,
 		"the two nodes remember different histories, so one of them runs on a snapshot or on a copy that has run elsewhere; stop that one");
 	return true;

@@ -193,7 +193,7 @@ static void load_start(struct node_core *core, node_id from, const struct msg *m
 void batch_serve_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->request.deadline_ms == 0) {
-		answer(core, from, m, wishes_of(m) & READ_MANY_GAPS);
+		(void)answer(core, from, m, wishes_of(m) & READ_MANY_GAPS);
 		return;
 	}
 

@@ -328,7 +328,7 @@ static void advance(struct node_core *core, struct txn_commit *c);
 static void fail_without_page(struct node_core *core, struct txn_commit *c, const char *text)
 {
 	struct error err;
-	error_set(&err, KV_CONFLICT, "%s", text);
+	(void)error_set(&err, KV_CONFLICT, "%s", text);
 	for (const struct step_key *k = c->keys->keys; k != c->keys->keys + c->keys->key_count; k++) {
 		struct coll_root root = root_of(k->now.type, blob_slice(k->now.value));
 		if (root.tree == c->load.missed_tree && page_loss_note(core, root, c->misses_before))

@@ -80,12 +80,15 @@ static const char *role_for(const struct catalog *catalog, enum opcode_permissio
 static void explain_no_user(const struct caller *caller, struct error *err)
 {
 	if (caller->proof == CALLER_PASSWORD)
-		error_set(err, KV_DENIED, "user %s was removed or has a new password; log in again", caller->name);
+		(void)error_set(err, KV_DENIED, "user %s was removed or has a new password; log in again",
+				caller->name);
 	else if (caller->proof == CALLER_CERTIFICATE)
-		error_set(err, KV_DENIED, "the certificate names %s, who is not a user; add that user, or log in",
-			  caller->name);
+		(void)error_set(err, KV_DENIED,
+				"the certificate names %s, who is not a user; add that user, or log in",
+				caller->name);
 	else
-		error_set(err, KV_DENIED, "this cluster requires a login; give a user and a password (--user)");
+		(void)error_set(err, KV_DENIED,
+				"this cluster requires a login; give a user and a password (--user)");
 }
 
 static void explain_no_grant(const struct caller *caller, const struct catalog *catalog,
@@ -101,19 +104,20 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 	else if (!need->all_buckets)
 		snprintf(place, sizeof place, "bucket %u", need->bucket);
 	if (permission == PERMIT_SCAN)
-		error_set(
+		(void)error_set(
 			err, KV_DENIED,
 			"user %s may not read these keys in %s; access depends on the prefix alone, so give a prefix "
 			"that is granted, or ask for a grant",
 			caller->name, place);
 	else if (permission == PERMIT_STEPS)
-		error_set(err, KV_DENIED,
-			  "user %s needs %s access to the key \"%.*s\" in %s; ask an admin for a grant",
-			  caller->name, verbs[need->access], (int)MIN(need->key.size, (size_t)KEY_QUOTED_MAX),
-			  (const char *)need->key.data, place);
+		(void)error_set(err, KV_DENIED,
+				"user %s needs %s access to the key \"%.*s\" in %s; ask an admin for a grant",
+				caller->name, verbs[need->access], (int)MIN(need->key.size, (size_t)KEY_QUOTED_MAX),
+				(const char *)need->key.data, place);
 	else
-		error_set(err, KV_DENIED, "user %s needs %s access to this key in %s; ask an admin for a grant",
-			  caller->name, verbs[need->access], place);
+		(void)error_set(err, KV_DENIED,
+				"user %s needs %s access to this key in %s; ask an admin for a grant", caller->name,
+				verbs[need->access], place);
 }
 
 static const char *purpose_of_catalog_change(enum catalog_kind kind)
@@ -220,10 +224,11 @@ static enum kv_status deny(struct caller *caller, const struct catalog *catalog,
 	else if (key)
 		explain_no_grant(caller, catalog, permission, key, err);
 	else if (role_for(catalog, permission))
-		error_set(err, KV_DENIED, "user %s needs the role %s %s %s; ask an admin to grant it", caller->name,
-			  role_for(catalog, permission), purpose ? "to" : "for", purpose ? purpose : what);
+		(void)error_set(err, KV_DENIED, "user %s needs the role %s %s %s; ask an admin to grant it",
+				caller->name, role_for(catalog, permission), purpose ? "to" : "for",
+				purpose ? purpose : what);
 	else
-		error_set(err, KV_DENIED, "clients may not send %s", what);
+		(void)error_set(err, KV_DENIED, "clients may not send %s", what);
 	/* The audit log gets the step that is denied, as if it were the request's only key. */
 	struct msg step;
 	if (key && permission == PERMIT_STEPS) {
@@ -251,8 +256,9 @@ static enum kv_status deny_id(struct caller *caller, const struct catalog *catal
 {
 	struct error own;
 	err = err ? err : &own;
-	error_set(err, KV_DENIED, "the request ID does not belong to user %s; log in as its user, or as an admin",
-		  caller->name);
+	(void)error_set(err, KV_DENIED,
+			"the request ID does not belong to user %s; log in as its user, or as an admin",
+			caller->name);
 	audit_denial(caller, catalog, request, opcode_name(request->opcode), err->message);
 	return KV_DENIED;
 }

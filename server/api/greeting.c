@@ -106,9 +106,10 @@ static enum kv_status judge_proof_and_peer(struct shard *s, struct conn *c, cons
 		c->caller->port = "peer";
 	}
 	if (is_shut_out(s, c)) {
-		error_set(err, KV_DENIED,
-			  "users are enabled, so a node must prove that it is one; give every node a certificate, "
-			  "or the same peer.secret_file");
+		(void)error_set(
+			err, KV_DENIED,
+			"users are enabled, so a node must prove that it is one; give every node a certificate, "
+			"or the same peer.secret_file");
 		audit_denial(c->caller, NULL, NULL, opcode_name(OP_HELLO), err->message);
 		return KV_DENIED;
 	}

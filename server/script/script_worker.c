@@ -80,8 +80,8 @@ static void back_off(struct script_pool *pool)
 
 static void worker_refuse(struct worker *w, struct slice reason)
 {
-	error_set(&w->pool->refusal, KV_UNAVAILABLE, "kvd-script did not start: %.*s", (int)reason.size,
-		  (const char *)reason.data);
+	(void)error_set(&w->pool->refusal, KV_UNAVAILABLE, "kvd-script did not start: %.*s", (int)reason.size,
+			(const char *)reason.data);
 	back_off(w->pool);
 	struct script_run *run = script_worker_kill(w);
 	if (run)

@@ -13,14 +13,15 @@ recipes_programs = [executable('recipes_driver', 'recipes_driver.c', include_dir
   dependencies: [client_shared_dep, base_dep, threads_dep], install: false)]
 foreach name : ['elect', 'lock', 'once', 'rate', 'saga']
   recipes_programs += executable('example_' + name, '../../docs/examples/' + name + '.c', dependencies: client_shared_dep,
-    install: false)
+    c_args: as_a_user, install: false)
 endforeach
 
 levels_driver = executable('levels_driver', 'levels_driver.c', dependencies: client_shared_dep, install: false)
 
 python_tests += {
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
-  'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')]},
+  'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')],
+    'is_parallel': false, 'priority': -1}, # its five clusters take each other for dead beside other work
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
   'local_quorums': {'args': [files('local_quorums.py'), kvctl, kvd, levels_driver]},
   'replies': {'args': [files('replies.py'), kvctl, kvd]},

@@ -125,7 +125,7 @@ static bool release_first(UNUSED struct kv_slice holder, UNUSED void *arg)
 {
 	static int calls;
 	if (++calls == 3)
-		kv_lock_release(TAKE_PTR(first), NULL);
+		(void)kv_lock_release(TAKE_PTR(first), NULL);
 	return true;
 }
 
@@ -140,7 +140,7 @@ static enum kv_status run_lock(void)
 	options.on_wait = release_first;
 	if (status == KV_OK)
 		status = kv_lock_acquire(client, &options, key, KV_WAIT_FOREVER, &lock, &err);
-	kv_lock_release(TAKE_PTR(first), NULL);
+	(void)kv_lock_release(TAKE_PTR(first), NULL);
 	return status == KV_OK ? count_under(lock) : status;
 }
 

@@ -42,7 +42,7 @@ static bool find_node(struct cluster *c, unsigned index, struct kv_node *ret)
 	struct kv_node *nodes;
 	size_t count;
 	bool found = false;
-	kv_ping(c->client, NULL, harness_ms(ASK_MS), NULL, NULL); /* whose answer tells of a newer map */
+	(void)kv_ping(c->client, NULL, harness_ms(ASK_MS), NULL, NULL); /* whose answer tells of a newer map */
 	if (kv_nodes(c->client, &nodes, &count, NULL) != KV_OK)
 		return false;
 	for (size_t i = 0; i < count && !found; i++) {
@@ -206,7 +206,7 @@ static bool nobody_arrives_or_leaves(struct cluster *c, uint64_t epoch)
 	struct kv_cluster_info info;
 	struct kv_node *nodes;
 	size_t count;
-	kv_ping(c->client, NULL, harness_ms(ASK_MS), NULL, NULL);
+	(void)kv_ping(c->client, NULL, harness_ms(ASK_MS), NULL, NULL);
 	if (kv_cluster_info(c->client, &info, NULL) != KV_OK || info.epoch != epoch || info.move_count > 0 ||
 	    kv_nodes(c->client, &nodes, &count, NULL) != KV_OK)
 		return false;

@@ -46,22 +46,22 @@ static void send(struct load_thread *t, const struct asked *a, struct answer *re
 	}
 	switch (op->kind) {
 	case HISTORY_GET:
-		kv_get(t->client, &options, key, &ret->item, &ret->err);
+		(void)kv_get(t->client, &options, key, &ret->item, &ret->err);
 		return;
 	case HISTORY_PUT:
-		kv_put(t->client, &options, key, value, &ret->item, &ret->err);
+		(void)kv_put(t->client, &options, key, value, &ret->item, &ret->err);
 		return;
 	case HISTORY_DELETE:
-		kv_del(t->client, &options, key, &ret->item, &ret->err);
+		(void)kv_del(t->client, &options, key, &ret->item, &ret->err);
 		return;
 	case HISTORY_ADD:
-		kv_add(t->client, &options, key, op->delta, NULL, &ret->item, &ret->err);
+		(void)kv_add(t->client, &options, key, op->delta, NULL, &ret->item, &ret->err);
 		return;
 	case HISTORY_APPEND:
-		kv_append(t->client, &options, key, value, NULL, &ret->item, &ret->err);
+		(void)kv_append(t->client, &options, key, value, NULL, &ret->item, &ret->err);
 		return;
 	case HISTORY_ASK:
-		kv_outcome(t->client, NULL, key, &a->about, &ret->outcome, &ret->item, &ret->err);
+		(void)kv_outcome(t->client, NULL, key, &a->about, &ret->outcome, &ret->item, &ret->err);
 		return;
 	case HISTORY_EXPIRE:
 		break; /* never drawn */

@@ -2,7 +2,7 @@
 /*
  * Everything at once, for a while: five nodes and one that comes and goes, three of which keep each key, under a load whose history is judged.
  *
- * KV_CHAOS_SECONDS: how long (60). KV_CHAOS_SEED: of the schedule of faults; printed. Each part of 20 seconds ends with
+ * KV_CHAOS_SECONDS: how long (60). KV_CHAOS_SEED: of the schedule of faults (1). Each part of 20 seconds ends with
  * a cluster that is mended, serves, and is judged.
  */
 #include "tests/cluster/harness.h"
@@ -37,7 +37,7 @@ static void one_part(struct chaos *chaos, unsigned part, uint64_t seed, unsigned
 static void everything_at_once_breaks_nothing(void **state)
 {
 	static struct chaos chaos;
-	uint64_t seed = number_from("KV_CHAOS_SEED", rng_entropy() >> 32);
+	uint64_t seed = number_from("KV_CHAOS_SEED", 1);
 	uint64_t ms = number_from("KV_CHAOS_SECONDS", SECONDS) * 1000;
 	fprintf(stderr, "# KV_CHAOS_SEED=%llu\n", (unsigned long long)seed);
 	struct cluster *c = cluster_new(&(struct cluster_options){

@@ -33,7 +33,7 @@ static void *write_all(void *arg)
 	for (unsigned i = 0; i < PUTS_EACH && w->error.status == KV_OK; i++) {
 		char key[32];
 		snprintf(key, sizeof key, "w%u-%u", w->index, i);
-		put(w->client, key, i % 2 == 0, &w->error);
+		(void)put(w->client, key, i % 2 == 0, &w->error);
 	}
 	return NULL;
 }

@@ -9,10 +9,13 @@
 
 enum { EXIT_REFUSED = 11, END_MS = 15000, LOG_MS = 15000, THIEF_MS = 3000 };
 
-static void run(const char *format, const char *a, const char *b)
+PRINTF_LIKE(1, 2) static void run(const char *format, ...)
 {
 	char command[2 * PROCESS_PATH_MAX + 64];
-	snprintf(command, sizeof command, format, a, b);
+	va_list arguments;
+	va_start(arguments);
+	vsnprintf(command, sizeof command, format, arguments);
+	va_end(arguments);
 	int status = system(command);
 	if (status != 0)
 		fail_msg("%s: %d", command, status);

@@ -25,10 +25,13 @@ enum {
 
 static const struct fill rest = {.prefix = "rest", .count = 6000, .size = 1000};
 
-static void run(const char *format, const char *a, const char *b)
+PRINTF_LIKE(1, 2) static void run(const char *format, ...)
 {
 	char command[2 * PROCESS_PATH_MAX + 64];
-	snprintf(command, sizeof command, format, a, b);
+	va_list arguments;
+	va_start(arguments);
+	vsnprintf(command, sizeof command, format, arguments);
+	va_end(arguments);
 	int status = system(command);
 	if (status != 0)
 		fail_msg("%s: %d", command, status);

@@ -52,7 +52,7 @@ static void assert_like_get(struct cluster *c, const struct kv_options *options,
 			    const struct kv_outcome *got)
 {
 	struct kv_outcome alone;
-	kv_mget(c->client, options, &key, 1, &alone, NULL);
+	(void)kv_mget(c->client, options, &key, 1, &alone, NULL);
 	struct kv_item item = alone.item;
 	const struct kv_error error = alone.error;
 
@@ -79,7 +79,7 @@ static uint64_t mget_like_gets(struct cluster *c, const struct kv_options *optio
 		keys[i] = kv_slice_str(names[i]);
 
 	uint64_t before = strong_operations(c);
-	kv_mget(c->client, options, keys, count, outcomes, NULL);
+	(void)kv_mget(c->client, options, keys, count, outcomes, NULL);
 	uint64_t operations = strong_operations(c) - before;
 
 	for (size_t i = 0; i < count; i++)

@@ -136,7 +136,7 @@ static void ask_as(struct cluster *c, const char *ca, const char *own, struct kv
 		assert_int_equal(kv_config_set(config, "server_name", server_name, err), KV_OK);
 	assert_int_equal(kv_open(config, &client, err), KV_OK);
 	kv_config_free(config);
-	kv_put(client, NULL, kv_slice_str("k"), kv_slice_str("v"), NULL, err);
+	(void)kv_put(client, NULL, kv_slice_str("k"), kv_slice_str("v"), NULL, err);
 	kv_close(client, 0);
 }
 

@@ -167,9 +167,9 @@ static void show(const char *way, enum kv_type type, struct kv_slice value)
 
 static void read_in_every_way(struct kv_slice key)
 {
-	kv_get(client, &options, key, fresh_item(), &err);
+	(void)kv_get(client, &options, key, fresh_item(), &err);
 	show("get", kv_item_type(&item), item.value);
-	kv_get_newer(client, &options, key, (struct kv_version){0}, PATIENCE_MS, fresh_item(), &err);
+	(void)kv_get_newer(client, &options, key, (struct kv_version){0}, PATIENCE_MS, fresh_item(), &err);
 	show("wait", kv_item_type(&item), item.value);
 	for (int ordered = 0; ordered < 2; ordered++) {
 		struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
@@ -179,7 +179,7 @@ static void read_in_every_way(struct kv_slice key)
 		o.prefix = key;
 		o.order = ordered ? KV_SCAN_ASCENDING : KV_SCAN_BY_PARTITION;
 		CHECK(kv_scan_open(client, &o, &scan, &err) == KV_OK);
-		kv_scan_next(scan, &entry, &err);
+		(void)kv_scan_next(scan, &entry, &err);
 		show(ordered ? "range" : "scan", kv_scan_type(scan), entry.value);
 		kv_scan_close(scan);
 	}
@@ -188,7 +188,7 @@ static void read_in_every_way(struct kv_slice key)
 	struct kv_watch *watch = NULL;
 	struct kv_event event = {0};
 	if (kv_watch_open(client, &o, &watch, &err) == KV_OK)
-		kv_watch_next(watch, PATIENCE_MS, &event, &err);
+		(void)kv_watch_next(watch, PATIENCE_MS, &event, &err);
 	show("watch", watch ? kv_watch_type(watch) : KV_TYPE_STRING, event.value);
 	kv_watch_close(watch);
 	for (int writes = 0; writes < 2; writes++) {
@@ -197,7 +197,7 @@ static void read_in_every_way(struct kv_slice key)
 		kv_txn_get(txn, options.bucket, key);
 		if (writes)
 			kv_txn_del(txn, options.bucket, kv_slice_str("c:none"));
-		kv_txn_commit(client, &options, txn, fresh_item(), &err);
+		(void)kv_txn_commit(client, &options, txn, fresh_item(), &err);
 		kv_txn_result(&item, 0, &result);
 		show(writes ? "txn" : "snapshot", kv_txn_result_type(&item, 0), result.value);
 		kv_txn_free(txn);

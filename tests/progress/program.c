@@ -206,7 +206,7 @@ static void commit(const struct job *job, const struct kv_options *o, const stru
 			kv_txn_get(txn, o->bucket, keys->slices[i]);
 	}
 
-	kv_txn_commit(client, &(struct kv_options){sizeof *o, .timeout_ms = o->timeout_ms}, txn, NULL, error);
+	(void)kv_txn_commit(client, &(struct kv_options){sizeof *o, .timeout_ms = o->timeout_ms}, txn, NULL, error);
 	kv_txn_free(txn);
 }
 
@@ -217,16 +217,16 @@ static void call_blocking(const struct call *call, const struct kv_options *o, c
 	struct kv_slice key = keys->slices[0];
 	switch (call->operation) {
 	case GET:
-		kv_get(client, o, key, NULL, error);
+		(void)kv_get(client, o, key, NULL, error);
 		break;
 	case PUT:
-		kv_put(client, o, key, value_of(job), NULL, error);
+		(void)kv_put(client, o, key, value_of(job), NULL, error);
 		break;
 	case DEL:
-		kv_del(client, o, key, NULL, error);
+		(void)kv_del(client, o, key, NULL, error);
 		break;
 	case ADD:
-		kv_add(client, o, key, 1, NULL, NULL, error);
+		(void)kv_add(client, o, key, 1, NULL, NULL, error);
 		break;
 	case SCAN:
 		scan_from(job, o, key, error);
@@ -251,11 +251,11 @@ static void call_batch(const struct call *call, const struct kv_options *o, cons
 {
 	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(keys->count, sizeof *outcomes);
 	if (call->operation == GET)
-		kv_mget(client, o, keys->slices, keys->count, outcomes, error);
+		(void)kv_mget(client, o, keys->slices, keys->count, outcomes, error);
 	else if (call->operation == PUT)
-		put_all(client, call->worker->job, o, keys, outcomes, error);
+		(void)put_all(client, call->worker->job, o, keys, outcomes, error);
 	else
-		kv_mdel(client, o, keys->slices, keys->count, outcomes, error);
+		(void)kv_mdel(client, o, keys->slices, keys->count, outcomes, error);
 	kv_outcomes_release(outcomes, keys->count);
 }
 
@@ -421,7 +421,7 @@ static void open_client(void)
 {
 	client = setup_open(setup_config(setup_number("zoned") ? "z0" : NULL));
 	for (uint32_t i = 0; setup_number("warm") && i < WARM_UP_GETS; i++)
-		kv_get(client, NULL, kv_slice_of(&i, sizeof i), NULL, NULL);
+		(void)kv_get(client, NULL, kv_slice_of(&i, sizeof i), NULL, NULL);
 }
 
 static void set_up(struct job *jobs, uint32_t count)

@@ -266,7 +266,7 @@ static uint32_t child_kill(struct child *w, uint32_t acked)
 static void kill_keeps_every_acknowledged_batch(void **state)
 {
 	struct rng rng;
-	rng_init(&rng, rng_entropy());
+	rng_init(&rng, /* seed= */ 1);
 	new_path();
 	uint32_t acked = 0, last = 0;
 	for (int round = 0; round < KILL_ROUNDS; round++) {

@@ -257,8 +257,8 @@ static void mark_deleted(struct resp_deletions *d, struct resp_deletions_entry *
 	if (d->list.count++ == 0)
 		d->list.name.bucket = e->bucket;
 	if (d->list.count > RESP_DELETIONS_MAX)
-		error_set(&d->view->failure, KV_TOO_LARGE, "a transaction may delete at most %u keys",
-			  RESP_DELETIONS_MAX);
+		(void)error_set(&d->view->failure, KV_TOO_LARGE, "a transaction may delete at most %u keys",
+				RESP_DELETIONS_MAX);
 }
 
 bool resp_deletions_accept(const struct resp_deletions *d, uint32_t bucket)

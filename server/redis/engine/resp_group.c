@@ -861,9 +861,9 @@ static void on_watchdog(struct resp_timer *timer)
 		resp_claimant_claim(&g->claimant, NULL);
 	usec_t limit_us = RESP_EVALUATION_US + resp_view_extra_us(&g->view);
 	if (now_us >= slow_us + limit_us && g->view.failure.status == KV_OK)
-		error_set(&g->view.failure, KV_REFUSED,
-			  "the transaction did not end within %u s, so nothing was changed",
-			  (unsigned)(limit_us / USEC_PER_SEC));
+		(void)error_set(&g->view.failure, KV_REFUSED,
+				"the transaction did not end within %u s, so nothing was changed",
+				(unsigned)(limit_us / USEC_PER_SEC));
 	/* Reads at a distance are slow for every member, so they are no reason to start again. */
 	if (slow_us <= now_us && (g->has_line || g->a.ended > 0) && (g->a.ended == 0 || !resp_view_waits(&g->view)))
 		isolate(g);

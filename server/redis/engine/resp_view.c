@@ -21,8 +21,8 @@ void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice mes
 {
 	KV_ASSERT(status != KV_OK);
 	if (v->failure.status == KV_OK)
-		error_set(&v->failure, status, "%.*s", (int)message.size,
-			  message.size > 0 ? (const char *)message.data : "");
+		(void)error_set(&v->failure, status, "%.*s", (int)message.size,
+				message.size > 0 ? (const char *)message.data : "");
 }
 
 bool resp_view_charge(struct resp_view *v)
@@ -41,9 +41,10 @@ void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 
 	resp_view_charge(v);
 	if (v->by_hash.count > v->engine->keys_max)
-		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", v->engine->keys_max);
+		(void)error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys",
+				v->engine->keys_max);
 	else if (v->size > RESP_VIEW_SIZE_MAX && v->by_hash.count > RESP_VIEW_FEW_KEYS)
-		error_set(
+		(void)error_set(
 			&v->failure, KV_TOO_LARGE,
 			"the values that a transaction of more than %u keys reads and writes may have at most %u MiB together",
 			RESP_VIEW_FEW_KEYS, RESP_VIEW_SIZE_MAX >> 20);

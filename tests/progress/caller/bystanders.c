@@ -99,7 +99,7 @@ static enum kv_status hold(struct kv_client *client, void *arg, struct kv_error 
 
 	if (kv_lock_remaining_ms(lock) == 0)
 		load_note("lost", slice_str(arg));
-	kv_lock_release(lock, NULL);
+	(void)kv_lock_release(lock, NULL);
 	return KV_OK;
 }
 

@@ -67,7 +67,7 @@ static void prepare(void)
 			kv_slice_of(memset(xmalloc(load.value_size), '0' + i, load.value_size), load.value_size);
 
 	for (struct call call = {0}; call.key < load.key_count; call.key += load_stride())
-		kv_put(load.blocking, &load.plain, call_key(&call, PREFIX), states[STATES - 1], NULL, NULL);
+		(void)kv_put(load.blocking, &load.plain, call_key(&call, PREFIX), states[STATES - 1], NULL, NULL);
 }
 
 static bool judge(struct verdict *v)

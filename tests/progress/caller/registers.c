@@ -169,10 +169,10 @@ static enum kv_status run_blocking(struct call *call, enum history_kind kind)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	invoke(call, kind);
 	if (kind == HISTORY_GET)
-		kv_get(load.blocking, &load.plain, call_key(call, PREFIX), &item, &call->error);
+		(void)kv_get(load.blocking, &load.plain, call_key(call, PREFIX), &item, &call->error);
 	else
-		kv_put(load.blocking, &load.plain, call_key(call, PREFIX), kv_slice_of(value, load.value_size),
-		       &item, &call->error);
+		(void)kv_put(load.blocking, &load.plain, call_key(call, PREFIX),
+			     kv_slice_of(value, load.value_size), &item, &call->error);
 	ended(call, &item);
 	return call->error.status;
 }
@@ -188,7 +188,7 @@ static void prepare(void)
 
 	for (struct call call = {.client = CLIENTS_MAX}; call.key < MIN(load.key_count, (uint32_t)PRELOADED_MAX);
 	     call.key++)
-		run_blocking(&call, HISTORY_PUT);
+		(void)run_blocking(&call, HISTORY_PUT);
 }
 
 static bool judge(struct verdict *v)

@@ -87,8 +87,8 @@ static void on_done(struct resp_op *op, const struct msg_result *failure)
 {
 	struct client *c = client_of(op);
 	if (failure)
-		error_set(&c->failure, failure->status, "%.*s", (int)failure->message.size,
-			  failure->message.size > 0 ? (const char *)failure->message.data : "");
+		(void)error_set(&c->failure, failure->status, "%.*s", (int)failure->message.size,
+				failure->message.size > 0 ? (const char *)failure->message.data : "");
 	if (c->found == UINT32_MAX || (failure && failure->in_doubt))
 		c->outcome = OUTCOME_UNKNOWN;
 	else

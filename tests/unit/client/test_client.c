@@ -466,7 +466,7 @@ static void strong_gets_with_a_short_timeout_spend_none_of_it_on_a_shared_reques
 	b.client = bed_open_client(fake_endpoints(b.f), "20000");
 	assert_int_equal(kv_get(b.client, NULL, keys[0], NULL, NULL), KV_NOT_FOUND);
 
-	kv_mget(b.client, &options, keys, ARRAY_SIZE(keys), outcomes, NULL);
+	(void)kv_mget(b.client, &options, keys, ARRAY_SIZE(keys), outcomes, NULL);
 	for (uint32_t i = 0; i < fake_request_count(b.f); i++)
 		assert_int_equal(fake_request(b.f, i).opcode, OP_GET);
 	kv_outcomes_release(outcomes, ARRAY_SIZE(keys));

@@ -44,8 +44,8 @@ static void a_write_waits_only_for_earlier_ones_of_its_key(void **state)
 {
 	struct bed b = bed_holding(1);
 	const struct kv_options elsewhere = {.size = sizeof elsewhere, .bucket = 2};
-	kv_append_async(b.client, NULL, S("k"), S("a"), on_done, NULL, NULL);
-	kv_del_async(b.client, NULL, S("k"), on_done, NULL, NULL);
+	assert_int_equal(kv_append_async(b.client, NULL, S("k"), S("a"), on_done, NULL, NULL), KV_OK);
+	assert_int_equal(kv_del_async(b.client, NULL, S("k"), on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 1);
 	assert_int_equal(kv_put(b.client, NULL, S("other"), S("v"), NULL, NULL), KV_OK);
 	assert_int_equal(kv_put(b.client, &elsewhere, S("k"), S("v"), NULL, NULL), KV_OK);
@@ -61,9 +61,9 @@ static void increments_run_together_but_do_not_pass_a_put(void **state)
 	struct bed b = bed_holding(8);
 	int64_t sum;
 	for (int i = 0; i < 8; i++)
-		kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL);
-	kv_put_async(b.client, NULL, S("k"), S("100"), on_done, NULL, NULL);
-	kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL);
+		assert_int_equal(kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL), KV_OK);
+	assert_int_equal(kv_put_async(b.client, NULL, S("k"), S("100"), on_done, NULL, NULL), KV_OK);
+	assert_int_equal(kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 8);
 	fake_release(b.f);
 	await(10);
@@ -76,7 +76,7 @@ static void eventual_puts_run_together_once_one_has_stayed_eventual(void **state
 {
 	struct bed b = bed_holding(8);
 	for (int i = 0; i < 8; i++)
-		kv_put_async(b.client, NULL, S("k"), S("v"), on_done, NULL, NULL);
+		assert_int_equal(kv_put_async(b.client, NULL, S("k"), S("v"), on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 1);
 	fake_release(b.f);
 	await(1);
@@ -93,9 +93,9 @@ static void a_transaction_stands_in_the_lines_of_all_its_keys(void **state)
 	kv_txn_add(txn, 0, S("other"), 1);
 	kv_txn_add(txn, 0, S("k"), 1);
 	kv_txn_del(txn, 0, S("k"));
-	kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL);
-	kv_txn_commit_async(b.client, NULL, txn, on_done, NULL, NULL);
-	kv_del_async(b.client, NULL, S("other"), on_done, NULL, NULL);
+	assert_int_equal(kv_add_async(b.client, NULL, S("k"), 1, on_done, NULL, NULL), KV_OK);
+	assert_int_equal(kv_txn_commit_async(b.client, NULL, txn, on_done, NULL, NULL), KV_OK);
+	assert_int_equal(kv_del_async(b.client, NULL, S("other"), on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 1);
 	fake_release(b.f);
 	await(3);
@@ -110,8 +110,8 @@ static void a_write_that_ends_in_line_is_not_in_doubt(void **state)
 	struct bed b = bed_holding(1);
 	const struct kv_options hasty = {.size = sizeof hasty, .timeout_ms = 20};
 	struct kv_error first, last;
-	kv_append_async(b.client, NULL, S("k"), S("a"), on_done, &first, NULL);
-	kv_del_async(b.client, NULL, S("k"), on_done, &last, NULL);
+	assert_int_equal(kv_append_async(b.client, NULL, S("k"), S("a"), on_done, &first, NULL), KV_OK);
+	assert_int_equal(kv_del_async(b.client, NULL, S("k"), on_done, &last, NULL), KV_OK);
 	assert_int_equal(kv_del(b.client, &hasty, S("k"), NULL, &b.err), KV_DEADLINE);
 	assert_false(b.err.in_doubt);
 	assert_non_null(strstr(b.err.message, "earlier writes"));

@@ -75,10 +75,10 @@ static void a_late_commit_and_a_late_drop_leave_no_log_half_applied(void **state
 	assert_int_equal(redo_log_commit(&s.log), KV_DEADLINE);
 	assert_int_equal(redo_log_settle(&s.log), KV_DEADLINE);
 
-	arrive(&s, REDO_LOG_ANCHOR, s.late[REDO_LOG_ANCHOR]);
+	(void)arrive(&s, REDO_LOG_ANCHOR, s.late[REDO_LOG_ANCHOR]);
 	assert_int_equal(redo_log_settle(&s.log), KV_DEADLINE);
 
-	arrive(&s, CHUNK, s.late[CHUNK]);
+	(void)arrive(&s, CHUNK, s.late[CHUNK]);
 	s.delays = false;
 	assert_int_equal(redo_log_settle(&s.log), KV_OK);
 	assert_false(s.is_half_applied);

@@ -186,7 +186,7 @@ static struct ledger_row random_row(struct rng *rng, uint8_t *bytes, size_t size
 static void an_entry_comes_back_from_its_bytes(void **state)
 {
 	struct rng rng;
-	rng_init(&rng, rng_entropy());
+	rng_init(&rng, /* seed= */ 1);
 	for (int i = 0; i < 1000; i++) {
 		uint8_t value[64], bytes[LEDGER_ROW_HEADER_SIZE + sizeof value];
 		struct ledger_row row = random_row(&rng, value, sizeof value), back;
