@@ -6,7 +6,7 @@ project('kvd', 'c',
   default_options: ['warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
-# clang is for libFuzzer, the thread sanitizer and ARM64.
+# clang is for libFuzzer and ARM64.
 if not cc.version().version_compare(cc.get_id() == 'clang' ? '>=22' : '>=16')
   error('kvd needs GCC 16, but CC is @0@ @1@. Set CC to it, or run scripts/build, which gets it.'.format(cc.get_id(), cc.version()))
 endif

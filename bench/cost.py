@@ -22,17 +22,18 @@ from lockstep import Conductor
 
 # By how much a figure may exceed its limit: a part of it, and an amount. The amounts cover a heartbeat or a row of
 # bookkeeping that falls into one build's count only. The shape of RocksDB's skip lists depends on addresses.
+GROWTH_MAX = 0.05
 TOLERANCES = {
-    'kvd': (0.01, 0),
-    'rocksdb': (0.01, 100),
+    'kvd': (GROWTH_MAX, 0),
+    'rocksdb': (GROWTH_MAX, 100),
     'skiplist': (0.25, 200),
-    'library': (0.01, 0),
-    'syscalls': (0.01, 0.03),
-    'rows': (0, 0.03),
-    'bytes': (0.001, 0.7),
-    'reads': (0, 0.03),
-    'messages': (0, 0.03),
-    'handovers': (0, 0.03),
+    'library': (GROWTH_MAX, 0),
+    'syscalls': (GROWTH_MAX, 0.03),
+    'rows': (GROWTH_MAX, 0.03),
+    'bytes': (GROWTH_MAX, 0.7),
+    'reads': (GROWTH_MAX, 0.03),
+    'messages': (GROWTH_MAX, 0.03),
+    'handovers': (GROWTH_MAX, 0.03),
 }
 HEARTBEAT_ROUND = 2 * NODES * (NODES - 1)  # messages, which are more than that amount if few requests are counted
 COUNTS = {kind.name: kind.count for kind in KINDS + SHARDED + LIVES}

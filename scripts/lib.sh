@@ -4,13 +4,19 @@
 
 ROOT=$(cd "$(dirname "$0")/.." && pwd)
 
+GCC_VERSION=16
+GCC_HOME=$ROOT/build-gcc
+# Without the dependencies of these, so that no library or header of conda-forge comes before the system's.
+GCC_CONDA_PACKAGES="gcc_impl_PLATFORM=$GCC_VERSION gxx_impl_PLATFORM=$GCC_VERSION libgcc-devel_PLATFORM=$GCC_VERSION
+	libstdcxx-devel_PLATFORM=$GCC_VERSION libsanitizer=$GCC_VERSION binutils_impl_PLATFORM ld_impl_PLATFORM libgcc libstdcxx libgomp"
+
 # Names that Debian 12 and 13 share. What kvd and kvctl are built from, cmocka included because the tests are configured with them.
-BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
+BUILD_PACKAGES="binutils libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
 	protobuf-c-compiler libxxhash-dev libisal-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libhiredis-dev libcmocka-dev scdoc
 	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev"
-# What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
-TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
+# What scripts/test needs besides: for every phase, for the phase slow, and for libFuzzer.
+TEST_PACKAGES="ccache mold clang-format-22 clang-tidy-22 flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
 	python3-redis python3-django python3-django-redis nftables"
 SLOW_TEST_PACKAGES="man-db systemd zsh fish ruby ruby-redis libnghttp2-dev e2fsprogs"
 LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-laravel-framework php-symfony-cache php-symfony-lock
@@ -20,9 +26,7 @@ LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-larave
 	ruby-sidekiq python3-rq python3-channels-redis"
 # From conda-forge, because Debian 12's Django has no Redis backend of its own.
 LIBRARY_CONDA_PACKAGES="django=5.2 redis-py=7.4"
-CLANG_PACKAGES="clang libclang-rt-dev llvm"
-# What release 0.1.0 is built from and the present tree is not, for the phase compat.
-RELEASED_PACKAGES="libcyaml-dev"
+CLANG_PACKAGES="clang-22 libclang-rt-22-dev llvm-22"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.
 BENCH_PACKAGES="libnghttp2-dev redis-tools python3 iproute2 nftables"
 
@@ -92,6 +96,63 @@ need_packages() {
 	# shellcheck disable=SC2086 # one word a package
 	quietly "installing:$missing" as_root env DEBIAN_FRONTEND=noninteractive \
 		apt-get -o DPkg::Lock::Timeout=600 install -y -q --no-install-recommends $missing
+}
+
+is_new_gcc() {
+	version_of_gcc=$("$1" -dumpfullversion 2>/dev/null) && [ "${version_of_gcc%%.*}" -ge $GCC_VERSION ]
+}
+
+# add_to_gcc_home NAME COMMAND
+add_to_gcc_home() {
+	mkdir -p "$GCC_HOME/bin"
+	printf '#!/bin/sh\nexec %s "$@"\n' "$2" >"$GCC_HOME/bin/$1"
+	chmod +x "$GCC_HOME/bin/$1"
+}
+
+# fill_gcc_home PREFIX SUFFIX FLAGS: the programs are PREFIXgccSUFFIX and so on. gcc comes last, since it marks the folder as complete.
+fill_gcc_home() {
+	add_to_gcc_home gcc-ar "$1gcc-ar$2"
+	add_to_gcc_home c++ "$1g++$2 $3"
+	add_to_gcc_home g++ "$1g++$2 $3"
+	add_to_gcc_home cc "$1gcc$2 $3"
+	add_to_gcc_home gcc "$1gcc$2 $3"
+}
+
+apt_has_gcc() {
+	command -v apt-get >/dev/null 2>&1 || return 1
+	as_root apt-get -o DPkg::Lock::Timeout=600 update -qq >&2 && apt-get install -s "g++-$GCC_VERSION" >/dev/null 2>&1
+}
+
+# The compiler of conda-forge expects a C library of its own. These specs make it use the system's, in Debian's folders. Only a program
+# with a sanitizer depends on the compiler's folder.
+take_gcc_from_conda() {
+	machine=$(uname -m)
+	# shellcheck disable=SC2046 # one word a package
+	quietly "installing GCC $GCC_VERSION from conda-forge into $GCC_HOME" micromamba create -y -p "$GCC_HOME/conda" \
+		--override-channels -c conda-forge --no-deps $(echo "$GCC_CONDA_PACKAGES" | sed "s/PLATFORM/linux-${machine#x86_}/g") ||
+		die "micromamba could not install GCC $GCC_VERSION"
+	prefix=$GCC_HOME/conda/bin/$machine-conda-linux-gnu-
+	folder=$(dirname "$("${prefix}gcc" -print-libgcc-file-name)")
+	"${prefix}gcc" -dumpspecs >"$folder/specs"
+	printf '*multilib:\n.:../lib:%s-linux-gnu ;\n\n*link:\n+ %%{fsanitize=*:-rpath %s}\n\n' "$machine" "$GCC_HOME/conda/lib" >>"$folder/specs"
+	fill_gcc_home "'$prefix'" '' --sysroot=/
+}
+
+# Makes gcc and g++ in PATH those of GCC 16 or later. It comes first in a script, so that a machine that cannot get it stops at once.
+need_gcc() {
+	! { is_new_gcc gcc && is_new_gcc g++; } || return 0
+	export PATH="$GCC_HOME/bin:$PATH"
+	! is_new_gcc "$GCC_HOME/bin/gcc" || return 0
+
+	if is_new_gcc "g++-$GCC_VERSION" || apt_has_gcc; then
+		is_new_gcc "g++-$GCC_VERSION" || need_packages "g++-$GCC_VERSION"
+		fill_gcc_home '' "-$GCC_VERSION" ''
+	elif command -v micromamba >/dev/null 2>&1; then
+		take_gcc_from_conda
+	else
+		die "kvd needs GCC $GCC_VERSION, which is not in PATH, and apt does not offer it here. Either install it, so that gcc and g++" \
+			"or gcc-$GCC_VERSION and g++-$GCC_VERSION are in PATH, or install micromamba, with which this script gets it from conda-forge."
+	fi
 }
 
 # Puts the program $1 into build-test/tools, unless the system has it: from the package $2, whose service is not wanted.

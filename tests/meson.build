@@ -4,6 +4,15 @@ kv_tests = []
 # With -Dfuzz=true (clang) each fuzz target appends {name, exe}: the libFuzzer program beside the test of the same name.
 kv_fuzzers = []
 kv_test_exes = {}
+# What CI has time for besides the quick tests: a few of suite slow, and with sanitizers a few of the simulator's and of real clusters.
+suites_in_ci = {}
+foreach name : ['cluster_chaos', 'cluster_membership', 'cluster_move_crash', 'cluster_upgrade', 'kvctl_restore', 'last_node', 'power', 'txn']
+  suites_in_ci += {name: 'long'}
+endforeach
+foreach name : ['cluster_bad_input', 'cluster_failover', 'cluster_overload', 'cluster_pipeline', 'cluster_tls', 'cluster_watch', 'sim',
+    'sim_held', 'sim_membership', 'sim_port', 'sim_txn']
+  suites_in_ci += {name: 'sanitized'}
+endforeach
 host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'support/upkeep.c',
   '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c',
   include_directories: root_inc,
@@ -31,7 +40,7 @@ subdir('operations')
 subdir('redis')
 system_python = find_program('/usr/bin/python3')
 foreach name, t : python_tests
-  test(name, system_python, args: t['args'], suite: t.get('suite', 'cli'), protocol: 'tap',
+  test(name, system_python, args: t['args'], suite: [t.get('suite', 'cli'), suites_in_ci.get(name, [])], protocol: 'tap',
     timeout: t.get('timeout', 400), priority: t.get('priority', 0), is_parallel: t.get('is_parallel', true),
     depends: t.get('depends', []), env: {'PYTHONDONTWRITEBYTECODE': '1'} + t.get('env', {}))
 endforeach
@@ -51,8 +60,8 @@ foreach t : kv_tests
   exe = executable('test_' + t['name'], t['sources'], include_directories: root_inc, dependencies: t['deps'],
     link_args: t.get('link_args', []), install: false)
   kv_test_exes += {t['name']: exe}
-  test(t['name'], exe, suite: t['suite'], protocol: 'tap', timeout: t.get('timeout', 60), args: t.get('args', []),
-    priority: t.get('priority', 0), env: kv_test_env)
+  test(t['name'], exe, suite: [t['suite'], suites_in_ci.get(t['name'], [])], protocol: 'tap', timeout: t.get('timeout', 60),
+    args: t.get('args', []), priority: t.get('priority', 0), env: kv_test_env)
 endforeach
 
 # A sanitizer's runtime needs system calls that the unit forbids.

@@ -32,6 +32,11 @@ CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 POLL_PAUSE_MAX = 0.05  # seconds
 
 
+def stretched(seconds):
+    """An upper bound on time, times KV_TEST_TIME_SCALE, which allows for a busy machine or a sanitizer."""
+    return seconds * int(os.environ.get('KV_TEST_TIME_SCALE', '1'))
+
+
 @functools.cache
 def own_network():
     """
@@ -71,7 +76,7 @@ class Cluster:
     def run(self, *words, stdin=b'', seconds=60, **variables):
         """Runs kvctl; gives its exit code, output and talk."""
         done = subprocess.run([self.kvctl, *words], input=stdin, env={**self.environment, **variables},
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=seconds)
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=stretched(seconds))
         return done.returncode, done.stdout, done.stderr.decode('utf-8', 'replace')
 
     def must(self, *words, stdin=b'', seconds=60):
@@ -126,8 +131,8 @@ def wait_for(what, condition, seconds=30):
         if result:
             return result
         waited = time.monotonic() - began
-        if waited > seconds:
-            raise AssertionError(f'not within {seconds} s: {what}') from why
+        if waited > stretched(seconds):
+            raise AssertionError(f'not within {stretched(seconds)} s: {what}') from why
         # Polling without a pause takes a core from the nodes. This one makes a wait at most a tenth longer.
         threading.Event().wait(min(waited / 10, POLL_PAUSE_MAX))
 

@@ -92,7 +92,7 @@ def the_library_brings_only_its_own_symbols_into_a_program(roots):
 def cmake_builds_a_program_that_has_its_own_libevent(roots):
     root = roots[0]
     pathlib.Path(root.path('CMakeLists.txt')).write_text(
-        'cmake_minimum_required(VERSION 3.13...4.4)\nproject(app C)\nfind_package(kvclient REQUIRED)\n'
+        'cmake_minimum_required(VERSION 4.4)\nproject(app C)\nfind_package(kvclient REQUIRED)\n'
         f'add_executable(service {SOURCE}/docs/examples/service.c)\n'
         'target_link_libraries(service kvclient::kvclient event)\n')
     must('cmake', '-G', 'Ninja', '-S', root.path(''), '-B', root.path('out'), f'-DCMAKE_PREFIX_PATH={root.tree}')

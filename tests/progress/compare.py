@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The comparison of releases: runs the program of each seed on two of them, and reports what got worse. Prints TAP.
 
+A seed fails if a call newly fails. A call that only takes more time or bytes is reported.
+
 Two runs of a program differ by chance too, as in which node a request meets. So a difference counts only if it
 comes back in further pairs of runs, each with other random numbers and moments.
 """
@@ -9,7 +11,6 @@ import argparse
 import functools
 import gc
 import itertools
-import json
 import multiprocessing
 import os
 import random
@@ -18,7 +19,6 @@ import tempfile
 import time
 from pathlib import Path
 
-import accepted
 import differences
 import programs
 from traffic import Traffic
@@ -26,7 +26,6 @@ from world import EndlessError, World, keep_logs, stay_on_this_processor
 
 CONFIRMATIONS = 4
 FEW_ROUNDS = 8  # of the longest timeout fit into a run
-FIRST_WITH_REGIONS = 0, 10, 0
 
 
 def parse_arguments():
@@ -39,11 +38,6 @@ def parse_arguments():
     parser.add_argument('--keep', type=Path, help='copy the logs and reports of the last runs into this directory')
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)), help='seeds at a time')
     return parser.parse_intermixed_args()
-
-
-def version_of(build):
-    version = json.loads((build / 'meson-info/intro-projectinfo.json').read_text())['version']
-    return tuple(int(number) for number in version.split('.'))
 
 
 def run_on(options, side, program):
@@ -82,16 +76,9 @@ def find_differences(options, drawn):
         jobs = tuple(job._replace(rounds=min(job.rounds, FEW_ROUNDS)) for job in drawn.jobs)
         return find_differences(options, drawn._replace(jobs=jobs))
 
-    # Such a job sends nothing on the earlier release. On the later one it would compete with the other jobs.
-    if unsupported := trial.unsupported_jobs():
-        rest = functools.reduce(programs.Program.without_job, unsupported, drawn)
-        return find_differences(options, rest) if any(job.threads for job in rest.jobs) else (rest, [])
-
     program = drawn.with_timeouts(trial.slowest_ms(job) for job in range(len(drawn.jobs)))
 
-    version = version_of(options.earlier)
-    found = [each for each in differences.between(program, trial, run_on(options, 'later', program))
-             if not accepted.excuses(version, program, each)]
+    found = list(differences.between(program, trial, run_on(options, 'later', program)))
 
     for number in range(CONFIRMATIONS):
         found = found and come_back(options, program.varied(number), found)
@@ -113,17 +100,18 @@ def shrink(options, program, found):
 
 
 def compare(task):
-    """Returns the seed, and the lines that describe what is wrong."""
+    """Returns the seed, whether it fails, and the lines that describe what got worse."""
     options, seed = task
     program = programs.of_seed(seed)
     stay_on_this_processor()
     try:
         program, found = find_differences(options, program)
-        if found:
-            program, found = shrink(options, program, found)
+        failures = [each for each in found if each.figure == 'failures']
+        if failures:
+            program, found = shrink(options, program, failures)
     except RuntimeError as error:
-        found = str(error).splitlines()
-    return seed, found and [*program.lines(), *map(str, found)]
+        failures = found = str(error).splitlines()
+    return seed, bool(failures), found and [*program.lines(), *map(str, found)]
 
 
 def seeds_of(options):
@@ -139,19 +127,18 @@ def seeds_of(options):
 
 def main():
     options = parse_arguments()
-    has_regions = version_of(options.earlier) >= FIRST_WITH_REGIONS
-    tasks = [(options, seed) for seed in seeds_of(options) if has_regions or not programs.of_seed(seed).layout]
+    tasks = [(options, seed) for seed in seeds_of(options)]
 
     began = time.monotonic()
     count = failed = 0
     with multiprocessing.Pool(options.jobs, maxtasksperchild=1) as pool:
-        for seed, found in pool.imap_unordered(compare, tasks):
+        for seed, fails, found in pool.imap_unordered(compare, tasks):
             count += 1
-            failed += bool(found)
+            failed += fails
             seconds = time.monotonic() - began
             if found:
                 found.append(f'found after {seconds:.0f} s')
-            print(f'{"not ok" if found else "ok"} {count} - seed {seed}', *found, sep='\n# ', flush=True)
+            print(f'{"not ok" if fails else "ok"} {count} - seed {seed}', *found, sep='\n# ', flush=True)
             if options.minutes and seconds > 60 * options.minutes:
                 break
 

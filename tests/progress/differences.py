@@ -26,11 +26,6 @@ class Run(NamedTuple):
     def slowest_ms(self, job):
         return max((call.took_ms for call in self.calls if call.job == job), default=0)
 
-    def unsupported_jobs(self):
-        """Those of which the release refused every call, because it lacks a feature."""
-        jobs = {call.job for call in self.calls}
-        return jobs - {call.job for call in self.calls if call.status != 'UNSUPPORTED'}
-
     def duration_ms(self):
         return max(call.start_ms + call.took_ms for call in self.calls)
 
