@@ -13,8 +13,6 @@ static void fetch(struct bucket_list *list, const struct ctl *ctl)
 	list->fetched = true;
 	enum kv_status status = kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, /* name= */ NULL,
 					       ctl_timeout_ms(ctl), &list->catalog, &list->error);
-	if (status == KV_UNSUPPORTED) /* a release without named buckets */
-		list->error.status = KV_OK;
 	list->count = status == KV_OK ? list->catalog->bucket_count : 0;
 	list->by_number = xcalloc(list->count + 1, sizeof *list->by_number);
 	for (size_t i = 0; i < list->count; i++)

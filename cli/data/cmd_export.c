@@ -27,7 +27,6 @@ struct export_run {
 	struct buf line;
 	uint64_t count; /* rows written */
 	int code;       /* of the collections that could not be written */
-	bool narrowed;  /* it began with all buckets and had to continue with bucket 0 */
 	struct cluster_time time;
 	struct bucket_list named;
 	bool names_missed; /* and that was reported */
@@ -108,21 +107,6 @@ static enum kv_status next_entry(struct kv_scan *scan, struct kv_entry *entry, s
 	for (int i = 0; i < RETRIES && (status_class(status) == STATUS_RETRY || status == KV_DEADLINE); i++)
 		status = kv_scan_next(scan, entry, err);
 	return status;
-}
-
-/** Continues with bucket 0 alone, which is all that a node of an older release lists unless it is given a bucket's number. */
-static enum kv_status narrow_scan(struct export_run *x, struct kv_error *err)
-{
-	struct kv_scan *narrow;
-	x->options.all_buckets = false;
-	x->options.cursor = kv_scan_cursor(x->scan);
-	enum kv_status status = kv_scan_open(x->ctl->client, &x->options, &narrow, err);
-	if (status != KV_OK)
-		return status;
-	kv_scan_close(x->scan);
-	x->scan = narrow;
-	x->narrowed = true;
-	return KV_OK;
 }
 
 static void note_bucket_left_out(struct export_run *x, uint32_t bucket)
@@ -207,8 +191,7 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 	x->count++;
 }
 
-/** Returns the exit code: a strong export that should hold all buckets and may not has failed. */
-static int report_left_out(const struct export_run *x)
+static void report_left_out(const struct export_run *x)
 {
 	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	for (size_t i = 0; i < x->bucket_count; i++)
@@ -223,12 +206,6 @@ static int report_left_out(const struct export_run *x)
 		ctl_say(x->ctl,
 			"TSV has no column for fencing tokens: left out those of %llu key%s. Use --format jsonl",
 			(unsigned long long)x->fences_left_out, x->fences_left_out > 1 ? "s" : "");
-	if (!x->narrowed)
-		return 0;
-	ctl_say(x->ctl,
-		"nodes of an older release cannot list all buckets: keys outside bucket 0 were left out, if there "
-		"are any. Upgrade the nodes, or export each bucket with --bucket N (the default bucket is 0)");
-	return x->options.level == KV_LEVEL_STRONG && x->format != ROWS_TSV ? status_exit_code(KV_UNSUPPORTED) : 0;
 }
 
 static int run_export(struct export_run *x)
@@ -245,13 +222,12 @@ static int run_export(struct export_run *x)
 		status = next_entry(x->scan, &entry, &err);
 		if (status == KV_OK)
 			write_entry(x, &entry);
-		else if (status == KV_UNSUPPORTED && x->options.all_buckets)
-			status = narrow_scan(x, &err);
 		if (!output_is_terminal())
 			progress_update(&progress, x->count, 0, 0);
 	}
 	progress_clear(&progress);
-	int code = ctl_worse(x->code, report_left_out(x));
+	report_left_out(x);
+	int code = x->code;
 	if (status != KV_OK && status != KV_NOT_FOUND) {
 		code = ctl_fail(x->ctl, "not everything was written", &err);
 		if (x->options.level == KV_LEVEL_STRONG && status != KV_DENIED)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Which request a row becomes: a put or a delete, with its time to live and its fencing token. */
 #include "base/clock.h"
-#include "base/feature.h"
 #include "cli/data/row_writer_inside.h"
 
 /** How long the row's value has to live; 0: for ever. False if that is over. */
@@ -14,21 +13,6 @@ static bool time_left(struct row_writer *w, const struct row *row, uint64_t *ret
 					     : cluster_time_earliest_wall_ms(&w->time, w->ctl);
 	*ret_ttl_ms = row->expires_ms - MIN(now_ms, row->expires_ms);
 	return *ret_ttl_ms > 0;
-}
-
-/** The TTL of a value that must not expire in BUCKET. */
-static uint64_t no_ttl_ms(struct row_writer *w, uint32_t bucket)
-{
-	struct kv_cluster_info cluster;
-	if (!bucket_list_may_have_ttl(&w->buckets, w->ctl, bucket))
-		return 0;
-	if (!w->level_checked && kv_cluster_info(w->ctl->client, &cluster, NULL) == KV_OK &&
-	    cluster.feature_level < FEATURE_TTL_NEVER)
-		row_writer_notice(
-			w, "until the upgrade is finalized, a key without expiry gets a TTL of 4,459 years in "
-			   "a bucket with a default TTL");
-	w->level_checked = true;
-	return KV_TTL_NEVER;
 }
 
 static struct kv_options options_of(struct row_writer *w, const struct row *row, enum ticket_kind kind,
@@ -47,7 +31,10 @@ static struct kv_options options_of(struct row_writer *w, const struct row *row,
 	if (ttl_ms != 0)
 		options.ttl_ms = ttl_ms;
 	else if (row->no_expiry)
-		options.ttl_ms = kind == TICKET_VALUE ? no_ttl_ms(w, options.bucket) : 0;
+		options.ttl_ms =
+			kind == TICKET_VALUE && bucket_list_may_have_ttl(&w->buckets, w->ctl, options.bucket)
+				? KV_TTL_NEVER
+				: 0;
 	if (row->fence) { /* only a strong write can carry a token */
 		options.fence = row->fence;
 		options.level = KV_LEVEL_STRONG;

@@ -67,7 +67,6 @@ struct row_writer {
 	struct progress progress;
 	uint64_t part, whole; /* of the source */
 	struct bucket_list buckets;
-	bool level_checked;
 	bool has_local_times;
 	uint64_t foreseen_size_max;
 	struct cluster_time time;

@@ -214,7 +214,6 @@ static int load_redis(struct ctl *ctl, const struct redis_url *url, bool all, co
 	}
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	source.copies_groups = redis_groups_are_stored(ctl->client);
 	buf_printf(&name, "%u", url->database);
 	CLEANUP(json_release) json_t *databases = NULL;
 	databases =

@@ -20,7 +20,6 @@ struct redis_follow {
 	struct redis_link witness; /* see redis_sync.h */
 	struct redis_changes *changes;
 	struct redis_streams streams;
-	bool copies_groups;
 	json_t *buckets;           /* the number of each database that is followed -> its bucket */
 	json_t *pending;           /* the keys of the next round; NULL: all */
 	uint64_t run, swaps, keys; /* of the server, at the last look */
@@ -189,7 +188,6 @@ static enum kv_status look(struct redis_follow *f, struct error *err)
 		redis_source_release(&f->source);
 		if (redis_source_open(&f->source, f->url, err) != KV_OK)
 			return KV_IO;
-		f->source.copies_groups = f->copies_groups;
 		f->source.streams = &f->streams;
 	}
 	enum kv_status status = take_changes(f, err);
@@ -355,7 +353,6 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 	struct redis_follow f = {.ctl = ctl, .url = url, .options = options, .buckets = json_object()};
 	struct error why;
 	KV_ASSERT(options->level == KV_LEVEL_STRONG);
-	f.copies_groups = redis_groups_are_stored(ctl->client);
 	enum kv_status status = look(&f, &why);
 	if (status == KV_OK) {
 		json_decref(redis_source_say_left(&f.source, ctl, f.buckets));

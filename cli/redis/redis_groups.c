@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/redis/redis_groups.h"
 
-#include <kv/admin.h>
-
 #include "base/decimal.h"
-#include "base/feature.h"
 #include "collection/builder.h"
-
-bool redis_groups_are_stored(struct kv_client *client)
-{
-	struct kv_cluster_info cluster;
-	return kv_cluster_info(client, &cluster, NULL) != KV_OK || cluster.feature_level >= FEATURE_CONSUMER_GROUPS;
-}
 
 static enum kv_status malformed(struct error *err)
 {

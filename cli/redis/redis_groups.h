@@ -13,9 +13,6 @@
 #include "cli/text/json.h"
 #include "collection/stream_control.h"
 
-/** False if the cluster is known to be below the feature level of consumer groups. */
-bool redis_groups_are_stored(struct kv_client *client);
-
 /** Zero-initialised at first, and good for many streams. The owner releases `controls`. */
 struct redis_groups {
 	struct stream_id last; /* of the stream */

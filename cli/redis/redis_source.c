@@ -373,9 +373,8 @@ static enum kv_status begin_stream(struct redis_source *s, struct slice key, enu
 		return KV_IO;
 	if (ttl->integer == PTTL_NO_KEY)
 		return KV_NOT_FOUND;
-	enum kv_status status = type == VALUE_STREAM && s->copies_groups
-					? redis_groups_begin(&s->tail, &s->link, key, err)
-					: KV_UNSUPPORTED;
+	enum kv_status status =
+		type == VALUE_STREAM ? redis_groups_begin(&s->tail, &s->link, key, err) : KV_UNSUPPORTED;
 	s->reads_groups = status == KV_OK;
 	if (status == KV_UNSUPPORTED)
 		redis_link_ask(&s->link, reads[type].command, key.data, key.size);
@@ -490,8 +489,7 @@ json_t *redis_source_say_left(const struct redis_source *source, const struct ct
 	json_object_foreach(source->skipped, name, count)
 		ctl_say(ctl, "keys of type %s skipped: %lld", name, (long long)json_integer_value(count));
 	if (source->groups > 0)
-		ctl_say(ctl,
-			"consumer groups skipped: %llu; copying them needs Redis 6 or later, and feature level 6",
+		ctl_say(ctl, "consumer groups skipped: %llu; copying them needs Redis 6 or later",
 			(unsigned long long)source->groups);
 	uint64_t expiring = redis_info_expiring_hashes(info, databases);
 	if (expiring > 0)

@@ -34,7 +34,6 @@ struct redis_source {
 	uint64_t seen, total;          /* keys of all types in this pass: so far, and at the start (0: not known) */
 	json_t *skipped;               /* public: the name of a type -> the number of its keys */
 	uint64_t groups;               /* public: consumer groups of the streams, which are left behind */
-	bool copies_groups;            /* public: the cluster can store them */
 	struct redis_streams *streams; /* public, optional: gets the name of each stream that is read */
 	bool only_absent; /* public, for one pass over given keys: it returns nothing but the tombstones */
 
