@@ -14,6 +14,7 @@
 #include "base/mutant.h"
 #include "base/secret.h"
 #include "net/tls.h"
+#include "server/adoption.h"
 #include "server/backup/backup_read.h"
 #include "server/backup/encryption.h"
 #include "server/backup/recovery.h"
@@ -394,6 +395,17 @@ static int serve(const struct config *config, const char *file, bool dev, bool m
 	return code;
 }
 
+/** A recovery stores the map, and so raises an old one as a start does. */
+static int recover(const struct config *config, const struct recovery_order *order)
+{
+	struct error error;
+	bool checked;
+	if (adoption_check_closed(config, &checked, &error) == KV_OK)
+		return recovery_run(config, order);
+	fprintf(stderr, "kvd: %s\n", error.message);
+	return EXIT_REFUSED;
+}
+
 /** Makes the directory of --dev and has the configuration use it; NULL if that failed or the user named one. */
 static const char *dev_directory(char path[64])
 {
@@ -484,7 +496,7 @@ int main(int argc, char **argv)
 		if (!options.recover)
 			log_queue_start();
 		warn_of_strays();
-		code = options.recover ? recovery_run(&config, &options.recovery)
+		code = options.recover ? recover(&config, &options.recovery)
 				       : serve(&config, options.config_file, options.dev, options.moved);
 	}
 	if (temporary)

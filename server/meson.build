@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources = files(
+  'adoption.c',
   'server.c',
 )
 config_sources = []

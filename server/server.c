@@ -21,6 +21,7 @@
 #include "server/access/login.h"
 #include "server/access/password.h"
 #include "server/access/peer_gate.h"
+#include "server/adoption.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
 #include "server/disk/catalog_store.h"
@@ -301,8 +302,13 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		status = open_tls(s, err);
 	if (status == KV_OK)
 		status = open_audit(s, err);
+	bool checked = false;
+	if (status == KV_OK)
+		status = adoption_check_closed(s->config, &checked, err);
 	if (status == KV_OK)
 		status = open_store(s, err);
+	if (status == KV_OK && !checked)
+		status = adoption_check(s->config, s->store, err);
 	if (status == KV_OK)
 		status = identity_start(s->config->node_data_dir, s->store, &s->identity, err);
 	if (status != KV_OK)
@@ -340,6 +346,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		status = identity_check_map(&s->identity, &s->map, doors_advertised(s, HELLO_PEER), moved, err);
 	if (status == KV_OK)
 		status = doors_record(s, err);
+	if (status == KV_OK && s->in_cluster)
+		status = adoption_finish(s->store, &s->map, err);
 	if (status != KV_OK)
 		return status;
 	status = tree_store_replay(s->store);

@@ -103,6 +103,27 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 	return KV_OK;
 }
 
+/** The other tables' files stay closed, and their records in the log are skipped. */
+static enum kv_status database_open_meta(struct store_rocks *r, const struct rocks_config *config,
+					 struct error *err)
+{
+	KV_ASSERT(config->read_only);
+	struct rocks_options options;
+	rocks_options_init(&options, config, r->pace.filter);
+	const char *names[] = {"default", rocks_table_name(STORE_META)};
+	const rocksdb_options_t *each[] = {options.db, options.tables[STORE_META]};
+	rocksdb_column_family_handle_t *handles[ARRAY_SIZE(names)] = {0};
+	char *message = NULL;
+	r->db = rocksdb_open_for_read_only_column_families(options.db, config->path, ARRAY_SIZE(names), names, each,
+							   handles, /* error_if_wal_file_exists= */ 0, &message);
+	rocks_options_release(&options);
+	if (message)
+		return open_error(config->path, message, err);
+	r->probe = handles[0];
+	r->tables[STORE_META] = handles[1];
+	return KV_OK;
+}
+
 /** Reads the probe: KV_OK if it is as written, KV_INTERNAL if it is not, KV_NOT_FOUND, KV_AGAIN or an error. */
 static enum kv_status probe_read(struct store_rocks *r, const rocksdb_readoptions_t *options)
 {
@@ -246,8 +267,8 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 	r->path = xstrdup(c.path);
 	enum kv_status status = directory_open(r, &c, err);
 	if (status == KV_OK)
-		status = database_open(r, &c, err);
-	if (status == KV_OK) {
+		status = c.meta_only ? database_open_meta(r, &c, err) : database_open(r, &c, err);
+	if (status == KV_OK && !c.meta_only) {
 		status = probe_check(r, c.read_only);
 		if (status == KV_OK)
 			status = find_packed_rows(r);

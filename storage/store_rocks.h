@@ -41,6 +41,7 @@ struct rocks_config {
 	const char *changes; /* RocksDB's options in its own words, in place of ours: to measure them; NULL: none */
 	bool paused;         /* it opens as after rocks_space_pause */
 	bool read_only;      /* of a checkpoint: changes nothing there, and nothing can be written */
+	bool meta_only;      /* with read_only: opens quickly, and only for store_get in STORE_META */
 	bool create_if_missing; /* make the directory (its parent must exist) and an empty store in it */
 	/* Borrowed; NULL or empty: no encryption. A new store is encrypted under the first key. */
 	const struct master_keys *keys;

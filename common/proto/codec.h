@@ -77,6 +77,9 @@ enum kv_status codec_map_encode(const struct map_desc *map, struct buf *out);
  */
 enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct map_desc *ret);
 
+/** The feature level as it is stored, which codec_map_decode may raise (base/feature.h). Errors as of that. */
+enum kv_status codec_map_stored_level(struct slice stored, uint64_t *ret);
+
 #define CODEC_MAP_VERSION     1u
 #define CODEC_MAP_HEADER_SIZE 16u
 

@@ -490,7 +490,7 @@ enum kv_status codec_map_encode(const struct map_desc *map, struct buf *out)
 	return KV_OK;
 }
 
-enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct map_desc *ret)
+static enum kv_status unpack_stored(struct slice stored, struct arena *arena, ProtobufCMessage **ret)
 {
 	if (stored.size < CODEC_MAP_HEADER_SIZE)
 		return KV_CORRUPT;
@@ -500,9 +500,24 @@ enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct
 		return KV_CORRUPT;
 	if (load_le32(stored.data) != CODEC_MAP_VERSION)
 		return KV_UNSUPPORTED;
+	return codec_unpack(&kv__cluster_map__descriptor, slice_of(stored.data + CODEC_MAP_HEADER_SIZE, size),
+			    arena, ret);
+}
+
+enum kv_status codec_map_stored_level(struct slice stored, uint64_t *ret)
+{
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(codec_arena_max(stored.size));
 	ProtobufCMessage *unpacked;
-	enum kv_status status = codec_unpack(&kv__cluster_map__descriptor,
-					     slice_of(stored.data + CODEC_MAP_HEADER_SIZE, size), arena, &unpacked);
+	enum kv_status status = unpack_stored(stored, &arena, &unpacked);
+	if (status == KV_OK)
+		*ret = ((const Kv__ClusterMap *)unpacked)->feature_level;
+	return status;
+}
+
+enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct map_desc *ret)
+{
+	ProtobufCMessage *unpacked;
+	enum kv_status status = unpack_stored(stored, arena, &unpacked);
 	if (status != KV_OK)
 		return status;
 	memset(ret, 0, sizeof *ret);

@@ -4,9 +4,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/secret.h"
-#include "proto/codec.h"
 #include "proto/region.h"
-#include "schema/stored.h"
 #include "server/backup/recovery.h"
 #include "server/disk/catalog_store.h"
 #include "server/disk/identity.h"
@@ -150,20 +148,6 @@ static void describe(const struct map_desc *before, const struct recovery *r, st
 			"large collections may lack pages: once the nodes run, use kvctl repair collections\n");
 }
 
-static enum kv_status write_map(struct store *store, const struct recovery *r, struct error *err)
-{
-	CLEANUP(buf_release) struct buf stored = BUF_INIT;
-	enum kv_status status = codec_map_encode(&r->map, &stored);
-	if (status == KV_OK) {
-		const struct store_op op = {
-			.table = STORE_META, .key = slice_str(META_MAP), .value = buf_slice(&stored)};
-		status = store_write(store, &op, 1, /* sync: */ true);
-	}
-	if (status != KV_OK)
-		return error_set(err, status, "cannot write the cluster map: %s", status_text(status));
-	return KV_OK;
-}
-
 /** Keeps for ever what was done to this directory, beside the log that may be lost. */
 static enum kv_status note(const char *data_dir, struct slice text, struct error *err)
 {
@@ -217,7 +201,7 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 			"nothing was changed; if the removed nodes are permanently lost, run again with --yes");
 	status = note(config->node_data_dir, buf_slice(&text), err);
 	if (status == KV_OK)
-		status = write_map(store, &recovery, err);
+		status = map_store_write(store, &recovery.map, err);
 	if (status == KV_OK)
 		log_warn("cluster.recovered", L_U64("from_epoch", map.epoch), L_U64("epoch", recovery.map.epoch),
 			 L_U64("survivors", recovery.survivors), L_U64("removed", recovery.removed),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/disk/map_store.h"
 
+#include "base/feature.h"
 #include "proto/codec.h"
 #include "schema/stored.h"
 #include "server/sys/release.h"
@@ -17,6 +18,27 @@ enum kv_status map_store_load(struct store *store, struct arena *arena, struct m
 	}
 	if (status != KV_OK)
 		return error_set(err, status, "cannot read the stored cluster map: %s", status_text(status));
+	return KV_OK;
+}
+
+bool map_store_is_raised(struct store *store, uint64_t *ret_level)
+{
+	CLEANUP(buf_release) struct buf stored = BUF_INIT;
+	return store_get(store, STORE_META, slice_str(META_MAP), /* cache_only: */ false, &stored) == KV_OK &&
+	       codec_map_stored_level(buf_slice(&stored), ret_level) == KV_OK && *ret_level < LEVEL_LOWEST;
+}
+
+enum kv_status map_store_write(struct store *store, const struct map_desc *map, struct error *err)
+{
+	CLEANUP(buf_release) struct buf stored = BUF_INIT;
+	enum kv_status status = codec_map_encode(map, &stored);
+	if (status == KV_OK) {
+		const struct store_op op = {
+			.table = STORE_META, .key = slice_str(META_MAP), .value = buf_slice(&stored)};
+		status = store_write(store, &op, 1, /* sync: */ true);
+	}
+	if (status != KV_OK)
+		return error_set(err, status, "cannot write the cluster map: %s", status_text(status));
 	return KV_OK;
 }
 

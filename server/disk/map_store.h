@@ -15,6 +15,12 @@
  */
 enum kv_status map_store_load(struct store *store, struct arena *arena, struct map_desc *ret, struct error *err);
 
+/** True if map_store_load raises the stored feature level, which is then in *RET_LEVEL. False also without a readable map. */
+bool map_store_is_raised(struct store *store, uint64_t *ret_level);
+
+/** Makes MAP durable in a store that no shard uses. */
+enum kv_status map_store_write(struct store *store, const struct map_desc *map, struct error *err);
+
 /** KV_REFUSED if a store with MAP may hold formats of a later release. Whatever changes or converts a store asks this first. */
 enum kv_status map_store_check_level(const struct map_desc *map, struct error *err);
 

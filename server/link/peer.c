@@ -228,6 +228,8 @@ static void take_greeting(struct peer_link *link, const struct msg_hello *hello)
 	struct error error;
 	snprintf(why, sizeof why, "%s: %.*s", status_name(hello->status), (int)MIN(hello->message.size, 180u),
 		 (const char *)hello->message.data);
+	if (link->set->config.events->replied)
+		link->set->config.events->replied(link->set->config.owner, link->index, hello);
 	if (hello->status == KV_WRONG_CLUSTER)
 		atomic_store(&link->set->config.stats->foreign_us, clock_mono_us());
 	if (hello->status == KV_IDENTITY && check_certificate(link, hello, &error) != KV_OK) {

@@ -39,6 +39,8 @@ struct peer_events {
 	void (*dialling)(void *owner, int fd, const struct address *to);
 	/* Fills the HELLO to say to node TO, perhaps inside a call of this header; it is valid until the next one. */
 	void (*hello)(void *owner, node_id to, struct msg_hello *ret);
+	/* Whoever is at the address of node INDEX has replied to HELLO; nothing is judged yet. NULL: nobody wants to know. */
+	void (*replied)(void *owner, node_id index, const struct msg_hello *reply);
 	/* The right node has accepted HELLO, or refused it with progress marks. Unless this returns KV_OK the link fails, before it has sent anything else. */
 	enum kv_status (*greeted)(void *owner, const struct msg_hello *reply, struct error *err);
 	/* How the cluster calls node INDEX, whose certificate has to name it; empty: not known. Lives as long as the call. */

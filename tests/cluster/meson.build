@@ -19,17 +19,13 @@ list_kinds = executable('list_kinds', 'list_kinds.c', include_directories: root_
 kvd_preload = shared_module('kvd_preload', 'preload.c', include_directories: root_inc, name_prefix: '',
   c_args: '-U_FILE_OFFSET_BITS', override_options: ['b_sanitize=none'])
 
-# The same server as an earlier release, and as the one after this one, as far as a cluster of both can tell.
+# The same server as the releases before and after this one, as far as a cluster of both can tell.
 kvd_first = executable('kvd_first', '../../server/main.c', 'release_first.c', include_directories: root_inc, dependencies: server_dep,
-  install: false)
-kvd_third = executable('kvd_third', '../../server/main.c', 'release_third.c', include_directories: root_inc, dependencies: server_dep,
   install: false)
 kvd_next = executable('kvd_next', '../../server/main.c', 'release_next.c', include_directories: root_inc, dependencies: server_dep,
   install: false)
-
-# And as the release before this one, which knows no backups.
 kvd_before = executable('kvd_before', '../../server/main.c', 'release_before.c', include_directories: root_inc, dependencies: server_dep,
-  link_args: '-Wl,--wrap=opcode_body', install: false)
+  install: false)
 
 # What the example is built with; the last arguments are what `meson install` needs built.
 example_flags = get_option('b_sanitize') == 'none' ? '' : '-fsanitize=' + get_option('b_sanitize')
@@ -37,6 +33,7 @@ example_args = [meson.project_source_root(), meson.project_build_root(), cc.cmd_
   kvctl, client_shared]
 
 cluster_tests = {
+  'adoption': [kvd_before],
   'bad_input': [],
   'buckets': [],
   'catalog': [kvctl],
@@ -71,7 +68,7 @@ cluster_tests = {
   'tls': [],
   'transfers': [],
   'update': [],
-  'upgrade': [kvd_next],
+  'upgrade': [kvd_before, kvd_next],
   'verify': [kvctl],
   'watch': [],
   'wrong_clock': [],

@@ -2,6 +2,7 @@
 #include "tests/cluster/plant.h"
 
 #include "base/hash.h"
+#include "proto/codec.h"
 #include "replication/model/record.h"
 #include "schema/stored.h"
 #include "storage/keyspace.h"
@@ -78,4 +79,22 @@ void plant_differences(const struct process *p, const struct fill *f, unsigned c
 	lose_journals_and_scrub(store);
 	store_close(store);
 	assert_int_equal(planted, 2 * count);
+}
+
+void plant_feature_level(const struct process *p, uint64_t level)
+{
+	CLEANUP(buf_release) struct buf stored = BUF_INIT, planted = BUF_INIT;
+	struct store *store = open_store(p);
+	assert_int_equal(store_get(store, STORE_META, slice_str(META_MAP), /* cache_only: */ false, &stored),
+			 KV_OK);
+
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(codec_arena_max(stored.size));
+	struct map_desc map;
+	assert_int_equal(codec_map_decode(buf_slice(&stored), &arena, &map), KV_OK);
+	map.feature_level = level;
+	assert_int_equal(codec_map_encode(&map, &planted), KV_OK);
+
+	const struct store_op op = {.table = STORE_META, .key = slice_str(META_MAP), .value = buf_slice(&planted)};
+	assert_int_equal(store_write(store, &op, 1, /* sync: */ true), KV_OK);
+	store_close(store);
 }

@@ -14,4 +14,7 @@
  */
 void plant_differences(const struct process *p, const struct fill *f, unsigned count);
 
+/** Rewrites the feature level of the stored map. */
+void plant_feature_level(const struct process *p, uint64_t level);
+
 #endif

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A node of a release that knows no backups: linked with --wrap=opcode_body, it answers their opcode as one that was never assigned. */
-#include "proto/opcode.h"
+/* The release before this one, as far as a cluster of both can tell: linked in the place of server/sys/release.c. */
+#include "proto/frame.h"
+#include "server/sys/release.h"
 
-enum msg_body __real_opcode_body(uint16_t opcode, bool reply);
-enum msg_body __wrap_opcode_body(uint16_t opcode, bool reply);
-
-enum msg_body __wrap_opcode_body(uint16_t opcode, bool reply)
-{
-	return opcode == OP_BACKUP ? BODY_UNKNOWN : __real_opcode_body(opcode, reply);
-}
+const struct release release = {
+	.version = "before",
+	.proto_min = PROTO_VERSION_MIN,
+	.proto_max = PROTO_VERSION_MAX,
+	.feature_level = 11,
+};

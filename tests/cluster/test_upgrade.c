@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Two releases in one cluster, under load: nodes go to the next one and back, until the upgrade is finalized. The first argument after
- * the usual ones is the next release.
+ * Two releases in one cluster, under load: nodes go to the next one and back, until the upgrade is finalized. The arguments after
+ * the usual ones are the previous and the next release.
  */
 #include "tests/cluster/harness.h"
 
@@ -67,46 +67,47 @@ static uint64_t level_of(struct cluster *c)
 	return info.feature_level;
 }
 
-static void assert_not_finalized(struct cluster *c, const char *behind)
+static void assert_not_finalized(struct cluster *c, uint32_t level, const char *behind)
 {
 	struct kv_error err;
 	assert_int_equal(kv_upgrade_finalize(c->client, 0, &err), KV_REFUSED);
 	assert_non_null(strstr(err.message, behind));
-	assert_int_equal(level_of(c), 11);
+	assert_int_equal(level_of(c), level);
 }
 
-static bool has_next_level(void *arg)
+static bool is_finalized(void *arg)
 {
-	hear_of_maps(arg);
-	return level_of(arg) == 12;
+	const struct told *t = arg;
+	hear_of_maps(t->cluster);
+	return level_of(t->cluster) == t->levels[0];
 }
 
-static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void **state)
+/** C runs the release BEFORE at the level LOW. NULL stands for the build under test. */
+static void roll(struct cluster *c, uint32_t low, const char *before, const char *next)
 {
-	const char *next = harness_argument(1);
-	assert_non_null(next);
-	struct cluster *c = cluster_new(NULL);
+	const uint32_t high = low + 1;
 	struct load *load = load_start(c, &(struct load_options){.prefix = "upgrade", .clocks_are_right = true});
-	assert_int_equal(level_of(c), 11);
+	assert_int_equal(level_of(c), low);
 	replace(c, 0, next);
-	await_levels(c, 12, 11, 11);
-	assert_not_finalized(c, c->nodes[1].name);
+	await_levels(c, high, low, low);
+	assert_not_finalized(c, low, c->nodes[1].name);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	replace(c, 1, next);
-	await_levels(c, 12, 12, 11);
-	replace(c, 0, NULL);
-	await_levels(c, 11, 12, 11);
+	await_levels(c, high, high, low);
+	replace(c, 0, before);
+	await_levels(c, low, high, low);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 	replace(c, 2, next);
-	await_levels(c, 11, 12, 12);
-	assert_not_finalized(c, c->nodes[0].name);
+	await_levels(c, low, high, high);
+	assert_not_finalized(c, low, c->nodes[0].name);
 	replace(c, 0, next);
-	await_levels(c, 12, 12, 12);
+	await_levels(c, high, high, high);
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 
 	struct kv_error err;
 	assert_int_equal(kv_upgrade_finalize(c->client, 0, &err), KV_OK);
-	harness_await(has_next_level, c, TOLD_MS, "a map with the new level");
+	struct told told = {.cluster = c, .levels = {high}};
+	harness_await(is_finalized, &told, TOLD_MS, "a map with the new level");
 	assert_int_equal(kv_upgrade_finalize(c->client, 0, &err), KV_OK); /* asked again */
 	load_await_progress(load, /* strong: */ true, PROGRESS);
 
@@ -114,7 +115,7 @@ static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void *
 	struct process *p = &c->nodes[2];
 	process_terminate(p);
 	assert_int_equal(process_wait(p, END_MS), 0);
-	p->kvd = NULL;
+	p->kvd = before;
 	process_spawn(p);
 	assert_int_equal(process_wait(p, END_MS), REFUSED);
 	assert_true(harness_file_has(p->log, "reinstall the version that this node ran before"));
@@ -124,9 +125,24 @@ static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void *
 	judge(c, load);
 }
 
+static void run_before(struct process *p, unsigned index) { p->kvd = harness_argument(1); }
+
+static void nodes_go_to_this_release_and_back_until_that_is_finalized(void **state)
+{
+	assert_non_null(harness_argument(1));
+	roll(cluster_new(&(struct cluster_options){.prepare = run_before}), 11, harness_argument(1), NULL);
+}
+
+static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void **state)
+{
+	assert_non_null(harness_argument(2));
+	roll(cluster_new(NULL), 12, NULL, harness_argument(2));
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
+		harness_test(nodes_go_to_this_release_and_back_until_that_is_finalized),
 		harness_test(nodes_go_to_the_next_release_and_back_until_that_is_finalized),
 	};
 	return harness_run(argc, argv, "upgrade", tests);

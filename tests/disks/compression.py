@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mix of compressed and plain rows on real nodes: reads, quotas, backups, salvage, encryption, space and damage.
 
-usage: compression.py KVCTL KVD PLANT_RECORD KVD_THIRD
+usage: compression.py KVCTL KVD PLANT_RECORD
 """
 
-import itertools
 import json
 import os
 import random
@@ -13,7 +12,7 @@ import sys
 
 from helpers.claims import claim
 from helpers.cluster import contains, equal, run_tests, wait_for
-from helpers.disks import LOG_BLOCK_SIZE, MIB, compressed_rows
+from helpers.disks import MIB, compressed_rows
 from helpers.encryption import PATIENCE, files_of, make_key, rows_of, run_kvd, succeeds, use_key
 from helpers.nodes import Nodes
 from helpers.resp import Connection, address_of, assert_trees_match_records, get
@@ -59,14 +58,6 @@ def format_of(backup):
         return int(file.readline().split()[1])
 
 
-def upgrade(c, kvd):
-    """Restarts the only node as KVD, which moves its log into table files."""
-    c.kill('n1')
-    c.environment['KVD'] = os.path.abspath(kvd)
-    c.start('n1')
-    c.retry('put', 'formed', 'yes')
-
-
 def every_reader_sees_the_full_values(kvctl, kvd, *_):
     with Nodes(kvctl, kvd) as c:
         c.form('n1')
@@ -89,37 +80,6 @@ def every_reader_sees_the_full_values(kvctl, kvd, *_):
         assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.data('n1') / 'backups/b')))
         c.kill('n1')
         assert_salvages(c)
-
-
-def nothing_is_compressed_until_the_upgrade_is_finalized(kvctl, kvd, _, kvd_third):
-    with Nodes(kvctl, kvd_third) as c:
-        c.form('n1')
-        upgrade(c, kvd)
-        put_rows(c)
-        equal(compressed_rows(c, 'n1'), 0)
-
-        c.retry('upgrade', 'finalize')
-        keys = (f'later{i}' for i in itertools.count())
-        wait_for('a compressed row', lambda: c.must('put', next(keys), ROWS['key20000']) is not None and
-                 compressed_rows(c, 'n1'), PATIENCE)
-        rows = rows_of(c.retry('export'))
-        assert rows == {**dict.fromkeys(rows, ROWS['key20000']), **ROWS, 'formed': 'yes'}
-
-
-def a_salvage_that_finds_only_an_old_map_is_still_closed_to_earlier_releases(kvctl, kvd, _, kvd_third):
-    with Nodes(kvctl, kvd_third) as c:
-        c.form('n1')
-        upgrade(c, kvd)
-        c.retry('upgrade', 'finalize')
-        put_rows(c)
-        c.must('put', 'last', ROWS['key20000'])
-        c.kill('n1')
-
-        with open(max((c.data('n1') / 'store').glob('*.log')), 'r+b') as log:
-            log.write(b'x' * LOG_BLOCK_SIZE)  # the new map is there
-        contains(succeeds(run_kvd(c, '--salvage', c.data('n1'), c.path('out'))), 'damaged logs:           1')
-        assert rows_of(succeeds(run_kvd(c, '--read-backup', c.path('out'))))['last'] == ROWS['key20000']
-        equal(format_of(c.path('out')), 7)
 
 
 def a_restore_and_a_new_replica_get_the_full_values(kvctl, kvd, *_):
@@ -238,7 +198,7 @@ def only_deleted_keys_are_garbage_after_the_restart_of_a_skewed_store(kvctl, kvd
         claim('disk.reclaimed', 'not in', c.log('n1'))
 
 
-def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record, _):
+def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record):
     for words in ['get', 'key20000'], ['scan', '--keys-only']:
         with Nodes(kvctl, kvd) as c:
             c.form('n1')
@@ -255,8 +215,6 @@ def a_damaged_row_stops_the_node_like_any_other(kvctl, kvd, plant_record, _):
 
 TESTS = [
     every_reader_sees_the_full_values,
-    nothing_is_compressed_until_the_upgrade_is_finalized,
-    a_salvage_that_finds_only_an_old_map_is_still_closed_to_earlier_releases,
     a_restore_and_a_new_replica_get_the_full_values,
     a_quota_counts_the_full_size,
     an_encrypted_store_compresses_only_if_asked,
@@ -267,4 +225,4 @@ TESTS = [
 ]
 
 if __name__ == '__main__':
-    sys.exit(run_tests(TESTS, *sys.argv[1:5]))
+    sys.exit(run_tests(TESTS, *sys.argv[1:4]))

@@ -2,7 +2,7 @@
 # A node's files: damage, power cuts, full disks and encryption at rest.
 
 python_tests += {
-  'compression': {'args': [files('compression.py'), kvctl, kvd, plant_record, kvd_third]},
+  'compression': {'args': [files('compression.py'), kvctl, kvd, plant_record]},
   'disks': {'args': [files('disks.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'encryption': {'args': [files('encryption.py'), kvctl, kvd]},
   # Filling the disks six times takes minutes, so the quick tests follow one way out.

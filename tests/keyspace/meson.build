@@ -8,7 +8,7 @@ python_tests += {
   'quota': {'args': [files('quota.py'), kvctl, kvd]},
   'txn': {'args': [files('txn.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   # It keeps every core busy, so it runs alone, and in one phase only.
-  'txn_large': {'args': [files('txn_large.py'), kvctl, kvd, kvd_third], 'suite': 'slow', 'is_parallel': false,
+  'txn_large': {'args': [files('txn_large.py'), kvctl, kvd], 'suite': 'slow', 'is_parallel': false,
     'priority': -1},
   'watch': {'args': [files('watch.py'), kvctl, kvd, follow_config]},
 }

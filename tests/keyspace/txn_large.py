@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The largest transactions, through kvctl and the Redis port of three nodes with two shards each.
 
-usage: txn_large.py KVCTL KVD KVD_THIRD      (TAP on stdout)
+usage: txn_large.py KVCTL KVD      (TAP on stdout)
 """
 
 import concurrent.futures
@@ -23,7 +23,6 @@ from helpers.watches import watch
 NODES = ['n1', 'n2', 'n3']
 KEYS, SIZE = 10000, 16 << 20
 PARTED = 2000  # keys of a transaction that only needs many parts
-TOO_LARGE_TEXT = "below feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
 
 
 def names(prefix, count=KEYS, size=0):
@@ -287,34 +286,6 @@ def its_locks_end_although_the_coordinator_stalls_after_the_commit(c):
         equal(r('EXISTS', *keys), f':{KEYS}')
 
 
-def refuses_at_level_3(c, keys):
-    for then in puts(keys, keys), puts(names('old', size=200), [''] * KEYS), puts(keys[:5], ['x' * 1000000] * 5):
-        told = txn(c, then, '--timeout', '30s')
-        equal(told['status'], 'TOO_LARGE')
-        contains(told['talk'], "'kvctl upgrade finalize'")
-    with connect(c) as r:
-        reply = r.pipeline([['MULTI'], *(['SET', key, 1] for key in keys), ['EXEC']])[-1]
-        contains(reply, '-EXECABORT')
-        contains(reply, TOO_LARGE_TEXT)
-        equal(r.pipeline([['MSET', *pairs(keys, keys)], ['DEL', *keys]]), ['+OK', f':{len(keys)}'])
-
-
-def the_old_limits_hold_until_the_upgrade_is_finalized(c):
-    keys = names('old', 101)
-    with Cluster(c.kvctl, sys.argv[3]) as old:
-        old.must('bucket', 'create', 'bank', '--strong-writes')
-        refuses_at_level_3(old, keys)
-        old.environment['KVD'] = c.environment['KVD']
-        for node in NODES:
-            old.kill(node)
-            restart(old, node)
-        refuses_at_level_3(old, keys)
-        wait_for('the end of the upgrade', lambda: old.must('upgrade', 'finalize') is not None)
-        with connect(old) as r:
-            wait_for('the new limits', lambda: r.pipeline(
-                [['MULTI'], *(['SET', key, 1] for key in keys), ['EXEC']])[-1] == ['+OK'] * len(keys))
-
-
 def main():
     cluster = Cluster(*sys.argv[1:3])
     cluster.environment['KVD_SHARDS'] = SEVERAL_SHARDS
@@ -330,7 +301,6 @@ def main():
             kvctl_says_that_it_committed_after_ctrl_c_or_without_its_output,
             quotas_and_rate_limits_count_all_of_it,
             a_backup_has_each_transaction_whole,
-            the_old_limits_hold_until_the_upgrade_is_finalized,
             its_keys_can_be_read_while_its_locks_are_released,
             its_locks_end_although_the_coordinator_stalls_after_the_commit], c)
 

@@ -69,13 +69,12 @@ PROJECT = {
     'tests/cluster/regions/test_near_regions.c': ['kv/*', 'tests/cluster/*', 'replication/model/version.h'],
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
     'tests/cluster/list_kinds.c': ['base/*', 'storage/store_rocks.h', 'tests/support/live_rows.h'],
-    'tests/cluster/plant.c': ['base/*', 'schema/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
-                              'tests/cluster/*'],
-    # What the first and the next release can do, linked in the place of server/sys/release.c.
+    'tests/cluster/plant.c': ['base/*', 'schema/*', 'proto/codec.h', 'replication/model/record.h', 'storage/keyspace.h',
+                              'storage/store_rocks.h', 'tests/cluster/*'],
+    # What the previous and the next release can do, linked in the place of server/sys/release.c.
     'tests/cluster/release_first.c': ['proto/frame.h', 'server/sys/release.h'],
-    'tests/cluster/release_third.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
-    'tests/cluster/release_before.c': ['proto/opcode.h'],
+    'tests/cluster/release_before.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/progress': ['base/*', 'verify/*', 'kv/*', 'bench/cost/*', 'tests/progress/*'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
     'tests/access': ['base/*'],
