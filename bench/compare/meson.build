@@ -5,7 +5,6 @@ executable('rocks_alone', 'rocks_alone.c', include_directories: root_inc,
 shared_module('slow_reads', 'slow_reads.c', name_prefix: '', build_by_default: false)
 executable('counters', 'counters.c', include_directories: root_inc, dependencies: client_dep, build_by_default: false)
 executable('pages', 'pages.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
-executable('libraries', 'libraries.c', dependencies: client_dep, build_by_default: false)
 executable('open_load', 'open_load.c', include_directories: root_inc, dependencies: [client_dep, base_dep, math_dep],
   build_by_default: false)
 executable('txns', 'txns.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)

@@ -8,7 +8,6 @@
 #include "backup/backup_dir.h"
 #include "backup/backup_parts.h"
 #include "base/clock.h"
-#include "base/feature.h"
 #include "cli/admin/backup_cover.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/cluster_time.h"
@@ -92,9 +91,6 @@ static void ask_one(void *arg, size_t i)
 	enum kv_status status = kv_backup(a->ctl->client, part->node->uuid, a->work, a->name, a->began_ms,
 					  a->timeout_ms, &told, &part->err);
 	part->open = status == KV_OK;
-	if (status == KV_UNSUPPORTED)
-		snprintf(part->err.message, sizeof part->err.message,
-			 "this node's version of kvd does not support backups; upgrade it");
 	if (status != KV_OK)
 		return;
 	kv_backups_free(part->told);
@@ -242,8 +238,8 @@ static bool may_have_waiting_writes(struct ctl *ctl)
 	bool any = false, known = survey_take(ctl, &s, &err) == KV_OK;
 	for (size_t i = 0; known && i < s.node_count; i++) {
 		const struct kv_node_status *answer = s.answers[i];
-		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED && s.cluster.feature_level >= FEATURE_HELD;
-		any |= answer && survey_has_counter(answer, "held_writes") && survey_waiting_writes(answer) > 0;
+		any |= !answer && s.nodes[i].state != KV_NODE_REMOVED;
+		any |= answer && survey_waiting_writes(answer) > 0;
 	}
 	return any;
 }
@@ -256,7 +252,7 @@ static bool needs_hold(const struct asking *a)
 		return false;
 	enum kv_status status = kv_catalog_get(a->ctl->client, KV_CATALOG_BUCKETS, /* name= */ NULL,
 					       CATALOG_QUORUM_MS, &catalog, NULL);
-	if (status != KV_OK && status != KV_UNSUPPORTED) /* a backup is wanted most when there is no quorum */
+	if (status != KV_OK) /* a backup is wanted most when there is no quorum */
 		status = kv_catalog_get(a->ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, /* name= */ NULL,
 					a->timeout_ms, &catalog, NULL);
 	bool needs = false;
@@ -781,9 +777,8 @@ int cmd_backup_rm(struct ctl *ctl)
 	ask(&a, KV_BACKUP_REMOVE);
 	for (size_t i = 0; i < a.count; i++) {
 		const struct part *part = &a.parts[i];
-		bool had_none = part->err.status == KV_NOT_FOUND || part->err.status == KV_UNSUPPORTED;
 		removed += part->err.status == KV_OK;
-		if (part->err.status != KV_OK && !had_none)
+		if (part->err.status != KV_OK && part->err.status != KV_NOT_FOUND)
 			code = ctl_worse(code, ctl_fail(ctl, part->node->name, &part->err));
 	}
 	if (removed > 0)

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "base/feature.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/change_start.h"
@@ -17,10 +16,7 @@
 static void warn_of_held_writes(struct ctl *ctl, const char *name)
 {
 	enum { ASK_MS = 500 };
-	struct kv_cluster_info cluster;
 	struct kv_node_status *status = NULL;
-	if (kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level < FEATURE_HELD)
-		return;
 	bool known = kv_status_get(ctl->client, name, ASK_MS, &status, NULL) == KV_OK && status->ready;
 	uint64_t held = survey_counter(status, "held_writes"), waiting = survey_waiting_writes(status);
 	kv_node_status_free(status);

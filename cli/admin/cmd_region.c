@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* region ls, name, replicas, remove. */
-#include "base/feature.h"
 #include "base/region_list.h"
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
@@ -100,12 +99,8 @@ static int open_for_region(struct ctl *ctl)
 }
 
 /** Why the cluster would refuse NAME for its first region, or NULL. */
-static const char *naming_obstacle(const struct kv_cluster_info *info, const struct kv_regions *regions,
-				   const char *name)
+static const char *naming_obstacle(const struct kv_regions *regions, const char *name)
 {
-	if (info->feature_level < FEATURE_REGIONS)
-		return FEATURE_REFUSAL("regions need", FEATURE_REGIONS);
-
 	for (size_t i = 0; i < regions->count; i++) {
 		if (regions->regions[i]->replicas_next > 0 && strcmp(regions->regions[i]->name, name) != 0)
 			return "the cluster already has regions; see kvctl region ls";
@@ -121,7 +116,7 @@ static int tell_naming_plan(struct ctl *ctl, const char *name)
 	if (kv_cluster_info(ctl->client, &info, &err) != KV_OK || region_view_read(ctl, &view, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 
-	const char *obstacle = naming_obstacle(&info, view.regions, name);
+	const char *obstacle = naming_obstacle(view.regions, name);
 	if (obstacle) {
 		ctl_say(ctl, "%s", obstacle);
 		return status_exit_code(KV_REFUSED);

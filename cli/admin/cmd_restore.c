@@ -192,12 +192,6 @@ static int open_backup(void *arg, const char *wanted, json_t *entries)
 	}
 	r->wanted = wanted;
 	int code = read_head(r, kvd, wanted, entries);
-	/* The rows of release 0.6.0 all count as the first piece, which is then never recorded. */
-	if (code == EXIT_USAGE && !r->ctl->args.no_expiry && !strchr(wanted, BACKUP_PIECE_SKIPPED)) {
-		ctl_say(r->ctl, "%s knows no pieces; trying without them, which is slower and does not resume",
-			kvd);
-		code = read_head(r, kvd, /* pieces= */ NULL, entries);
-	}
 	if (code < 0)
 		return 0;
 	if (code == EXIT_DAMAGED)

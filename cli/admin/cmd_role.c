@@ -2,7 +2,6 @@
 /* role add, rm, grant, revoke, ls. */
 #include <kv/catalog.h>
 
-#include "base/feature.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/listing.h"
 #include "cli/ctl/output.h"
@@ -73,14 +72,13 @@ static void add_role(struct output *out, const struct kv_role *role)
 }
 
 /** A role of that name that somebody has added takes its place. */
-static bool has_built_in_backup(const struct ctl *ctl, const struct kv_catalog *catalog)
+static bool has_built_in_backup(const struct kv_catalog *catalog)
 {
-	struct kv_cluster_info cluster;
 	for (size_t i = 0; i < catalog->role_count; i++) {
 		if (strcmp(catalog->roles[i].name, "backup") == 0)
 			return false;
 	}
-	return kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level >= FEATURE_ARCHIVE;
+	return true;
 }
 
 int cmd_role_ls(struct ctl *ctl)
@@ -98,7 +96,7 @@ int cmd_role_ls(struct ctl *ctl)
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	output_add(&out, row_of("admin", /* built_in= */ true));
 	output_add(&out, row_of("monitor", /* built_in= */ true));
-	if (has_built_in_backup(ctl, catalog))
+	if (has_built_in_backup(catalog))
 		output_add(&out, row_of("backup", /* built_in= */ true));
 	for (size_t i = 0; i < catalog->role_count; i++)
 		add_role(&out, &catalog->roles[i]);

@@ -2,7 +2,6 @@
 #include "cli/archive/archiver.h"
 
 #include "base/clock.h"
-#include "base/feature.h"
 #include "cli/archive/recorder.h"
 #include "cli/archive/retention.h"
 #include "cli/archive/segment.h"
@@ -228,17 +227,10 @@ static bool resume(struct term *t, struct archiver_resumption *r)
 	return true;
 }
 
-/** An archiver of release 0.3.0, whose marks have no `lacks`, is sent no pages. The roots that this one gets would need them. */
-static bool may_lack_pages(struct term *t, const struct archive_mark *mark)
-{
-	struct kv_cluster_info cluster;
-	return !mark->lacks.known &&
-	       (kv_cluster_info(t->ctl->client, &cluster, NULL) != KV_OK || cluster.feature_level >= FEATURE_PAGES);
-}
-
 static bool open_changes(struct archiver *a, const struct archiver_resumption *r)
 {
-	struct kv_slice cursor = r->whole && !may_lack_pages(a->term, &r->newest)
+	/* Marks without `lacks`, of release 0.3.0, come without the pages that new roots would need. */
+	struct kv_slice cursor = r->whole && r->newest.lacks.known
 					 ? kv_slice_of(r->newest.cursor, r->newest.cursor_size)
 					 : kv_slice_of(NULL, 0);
 	if (r->has_draft)

@@ -137,10 +137,8 @@ static int promote_as_it_is(struct ctl *ctl, const char *source)
 			"not promoted, because large collections may be half written. Try again, or pass --yes and repair them afterwards");
 		return code;
 	}
-	/* Below feature level 6 the setting is refused, and the promotion goes on without it. */
 	if (code != 0 &&
-	    kv_setting_set(ctl->client, NULL, "deletes.keep_pages", "true", ctl_timeout_ms(ctl), &err) != KV_OK &&
-	    status_class(err.status) != STATUS_FINAL)
+	    kv_setting_set(ctl->client, NULL, "deletes.keep_pages", "true", ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (code != 0)
 		ctl_say(ctl, "large collections may lack pages: run kvctl repair collections after the promotion");

@@ -2,7 +2,7 @@
 /**
  * Keeps two clusters out of one archive. Their locks know nothing of each other, so they would overwrite each other's objects.
  *
- * The first archiver creates the identity with a conditional write, and reads it back. That does not stop an archiver of 0.3.0, nor any
+ * The first archiver creates the identity with a conditional write, and reads it back. That does not stop an archiver
  * on storage that ignores the condition or was emptied. So an archiver also checks the identity and the archive marks as it goes.
  *
  * Calls fail like those of archive.h, and with KV_WRONG_CLUSTER if another cluster owns the archive or writes to it.

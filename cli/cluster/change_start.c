@@ -123,17 +123,17 @@ int change_check_none_staged(struct ctl *ctl)
 	return staged.words.size > 0 ? refuse_others(ctl, &staged) : 0;
 }
 
-/** For a dead node, and for clusters that cannot drain in one step. */
-static int stage_and_commit(struct ctl *ctl, uint16_t node, const char *name, bool gone, struct started *ret)
+/** For a dead node. */
+static int stage_and_commit(struct ctl *ctl, uint16_t node, const char *name, struct started *ret)
 {
 	CLEANUP(buf_release) struct buf own = BUF_INIT;
 	struct kv_error err;
 	int code = change_check_none_staged(ctl);
 	if (code != 0)
 		return code;
-	if (kv_node_remove(ctl->client, node, gone, ctl_timeout_ms(ctl), &err) != KV_OK)
+	if (kv_node_remove(ctl->client, node, /* gone= */ true, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, name, &err);
-	buf_printf(&own, "%s %s", name, gone ? "is gone" : "leaves");
+	buf_printf(&own, "%s is gone", name);
 	code = commit(ctl, buf_cstr(&own), ret);
 	if (code != 0)
 		ctl_say(ctl, "the removal of %s may still be staged; kvctl node keep %s cancels it", name, name);
@@ -157,8 +157,6 @@ static int drain(struct ctl *ctl, uint16_t node, const char *name, struct starte
 			return code;
 		status = kv_node_drain(ctl->client, node, plan->epoch, ctl_timeout_ms(ctl), &err);
 	}
-	if (status == KV_UNSUPPORTED)
-		return stage_and_commit(ctl, node, name, /* gone= */ false, ret);
 	if (status != KV_OK)
 		return ctl_fail(ctl, name, &err);
 	*ret = announce(ctl, &disks, plan);
@@ -189,7 +187,7 @@ static int check_left(struct ctl *ctl, uint16_t node, const char *name)
 int change_remove(struct ctl *ctl, uint16_t node, const char *name, bool gone)
 {
 	struct started started = {0};
-	int code = gone ? stage_and_commit(ctl, node, name, gone, &started) : drain(ctl, node, name, &started);
+	int code = gone ? stage_and_commit(ctl, node, name, &started) : drain(ctl, node, name, &started);
 	if (code == 0)
 		code = change_wait(ctl, started.epoch, started.moves);
 	return code != 0 ? code : check_left(ctl, node, name);

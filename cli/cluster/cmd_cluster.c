@@ -23,12 +23,6 @@ static int say_formed(struct ctl *ctl, int count)
 	const struct args *args = &ctl->args;
 	CLEANUP(buf_release) struct buf layout = BUF_INIT;
 	bool is_known = region_view_layout(ctl, &layout);
-	if (args->regions && is_known && layout.size == 0) {
-		ctl_say(ctl,
-			"the nodes formed a cluster without regions, because they are older than --regions; upgrade them, and run kvctl region name");
-		return status_exit_code(KV_UNSUPPORTED);
-	}
-
 	bool has_one_replica = args->replicas == 1 || (args->replicas == 0 && count < 3);
 	CLEANUP(buf_release) struct buf more = BUF_INIT;
 	if (layout.size > 0)

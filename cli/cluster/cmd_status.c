@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status, hint ls. */
-#include "base/feature.h"
 #include "base/types.h"
 #include "cli/cluster/archive_health.h"
 #include "cli/cluster/background.h"
@@ -57,7 +56,7 @@ static void set_state_text(json_t *row, const struct survey *s, const struct nod
 /** Sets nothing while the node is still counting its keys after a start. */
 static void set_data(json_t *row, const struct kv_node_status *answer)
 {
-	if (!survey_has_counter(answer, "keys") || survey_counter(answer, "trees_building") > 0)
+	if (!answer || survey_counter(answer, "trees_building") > 0)
 		return;
 	CLEANUP(buf_release) struct buf size = BUF_INIT;
 	text_append_size(&size, survey_counter(answer, "data_bytes"));
@@ -228,17 +227,13 @@ static void print_encryption(const json_t *nodes)
 static void print_lost_writes(const struct survey *s)
 {
 	uint64_t lost = 0;
-	bool keeps_all = s->cluster.feature_level >= FEATURE_MERGE;
 	for (size_t i = 0; i < s->node_count; i++) {
-		if (s->answers[i] && keeps_all)
+		if (s->answers[i])
 			lost += survey_counter(s->answers[i], "held_losers");
-		else if (s->answers[i])
-			lost += survey_counter(s->answers[i], "held_conflicts") +
-				survey_counter(s->answers[i], "held_dropped");
 	}
 	if (lost > 0)
-		printf("\n%llu held write%s did not land; kvctl ledger ls lists %s with their buckets\n",
-		       (unsigned long long)lost, text_plural(lost), keeps_all ? "them" : "the latest");
+		printf("\n%llu held write%s did not land; kvctl ledger ls lists them with their buckets\n",
+		       (unsigned long long)lost, text_plural(lost));
 }
 
 static void print_background(const struct survey *s)

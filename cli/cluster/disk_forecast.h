@@ -16,7 +16,7 @@
 
 /** One node's disk, in bytes. */
 struct disk_report {
-	uint64_t size;      /* 0: not known, because the node is down or older than 0.5.0 */
+	uint64_t size;      /* 0: not known, because the node is down */
 	uint64_t used;      /* by anything, kvd or not */
 	uint64_t limit;     /* moves to the node wait while more is used */
 	uint64_t held;      /* of USED: the partitions that it is a replica of */

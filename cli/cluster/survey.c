@@ -269,19 +269,13 @@ size_t survey_position(const struct survey *s, uint16_t index)
 	return i;
 }
 
-static const struct kv_counter *find_counter(const struct kv_node_status *answer, const char *name)
+uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
 {
 	for (size_t i = 0; answer && i < answer->counter_count; i++) {
 		if (strcmp(answer->counters[i].name, name) == 0)
-			return &answer->counters[i];
+			return answer->counters[i].value;
 	}
-	return NULL;
-}
-
-uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
-{
-	const struct kv_counter *counter = find_counter(answer, name);
-	return counter ? counter->value : 0;
+	return 0;
 }
 
 uint64_t survey_peer_counter(const struct survey *s, size_t i, size_t peer, const char *what)
@@ -299,11 +293,6 @@ uint64_t survey_waiting_writes(const struct kv_node_status *answer)
 			count += survey_counter(answer, stored_rules(kind)->health);
 	}
 	return count;
-}
-
-bool survey_has_counter(const struct kv_node_status *answer, const char *name)
-{
-	return find_counter(answer, name) != NULL;
 }
 
 uint64_t survey_silent_ms(const struct survey *s, size_t i)

@@ -55,9 +55,6 @@ uint64_t survey_counter(const struct kv_node_status *answer, const char *name);
 /** What node I reports of node PEER, as its counter "peer_3_WHAT"; 0 if it reports nothing. */
 uint64_t survey_peer_counter(const struct survey *s, size_t i, size_t peer, const char *what);
 
-/** Whether ANSWER has that counter; nodes of an older version lack some. */
-bool survey_has_counter(const struct kv_node_status *answer, const char *name);
-
 /** How many acknowledged writes wait on the node of ANSWER, held or rescued (schema/stored.h). */
 uint64_t survey_waiting_writes(const struct kv_node_status *answer);
 

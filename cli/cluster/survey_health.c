@@ -176,8 +176,7 @@ enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, s
 		nodes[i].restart_obstacle = survey_counter(s->answers[i], "restart_obstacle");
 		nodes[i].building = background_is_building(s->answers[i]);
 		nodes[i].encrypts = survey_counter(s->answers[i], "encrypted_at_rest") != 0;
-		nodes[i].stores_plain = s->answers[i] && survey_has_counter(s->answers[i], "encrypted_at_rest") &&
-					!nodes[i].encrypts;
+		nodes[i].stores_plain = s->answers[i] && !nodes[i].encrypts;
 	}
 	add_views(s, nodes);
 	find_cut_off(s, nodes);

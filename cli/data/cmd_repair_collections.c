@@ -8,7 +8,6 @@
 #include <kv/admin.h>
 #include <kv/types.h>
 
-#include "base/feature.h"
 #include "cli/cluster/cluster_time.h"
 #include "cli/cluster/commands.h"
 #include "cli/ctl/output.h"
@@ -152,14 +151,7 @@ static void repair_all(struct repair_collections_state *r)
 static int prepare(struct ctl *ctl, bool *ret_keeps_pages)
 {
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
-	struct kv_cluster_info info;
 	struct kv_error err;
-	if (kv_cluster_info(ctl->client, &info, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	if (info.feature_level < FEATURE_PAGE_REPAIR) {
-		ctl_say(ctl, FEATURE_REFUSAL("this needs", FEATURE_PAGE_REPAIR));
-		return status_exit_code(KV_UNSUPPORTED);
-	}
 	if (setting_read(ctl, keep_pages, &value, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	ctl->args.wait = *ret_keeps_pages = strcmp(buf_cstr(&value), "true") == 0;

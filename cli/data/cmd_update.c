@@ -220,25 +220,8 @@ int cmd_ttl(struct ctl *ctl)
 	return 0;
 }
 
-/** One reading and the put that depends on it. ITEM is that of the put, or of the reading where that failed. */
-static enum kv_status expire_once(struct ctl *ctl, const struct kv_options *options, struct kv_item *ret_item,
-				  struct kv_error *err)
-{
-	struct kv_options read = KV_OPTIONS_INIT, write = *options;
-	CLEANUP(kv_item_release) struct kv_item item = {0};
-	read.level = KV_LEVEL_STRONG;
-	read.bucket = options->bucket;
-	read.timeout_ms = options->timeout_ms;
-	enum kv_status status = kv_get(ctl->client, &read, first_key(ctl), &item, err);
-	if (status != KV_OK)
-		return status;
-	write.expected = &item.version;
-	return kv_put_typed(ctl->client, &write, first_key(ctl), kv_item_type(&item), item.value, ret_item, err);
-}
-
 int cmd_expire(struct ctl *ctl)
 {
-	enum { TRIES_MAX = 100 };
 	uint64_t ttl_ms = 0;
 	const char *time = ctl->operands[1];
 	struct kv_options options;
@@ -252,19 +235,11 @@ int cmd_expire(struct ctl *ctl)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	const struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_KEEP);
-	enum kv_status status = kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
-	/* With a fencing token, a refusal may have either reason; reading the key tells. */
-	bool unclear = options.fence && found_nothing(&err, &item);
-	if (found_nothing(&err, &item) && !unclear)
+	(void)kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err); /* the status is in err */
+
+	bool may_be_fenced_off = options.fence && kv_item_refusal(&item) != KV_REFUSAL_CONDITION;
+	if (found_nothing(&err, &item) && !may_be_fenced_off)
 		return fail_not_found(ctl, &item);
-	if (!unclear && (status != KV_UNSUPPORTED || err.in_doubt))
-		return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
-	/* A cluster below feature level 3 has no updates: write the value back with a compare-and-swap. */
-	status = KV_CONDITION_FAILED;
-	for (int try = 0; status == KV_CONDITION_FAILED && try < TRIES_MAX; try++) {
-		kv_item_release(&item);
-		status = expire_once(ctl, &options, &item, &err);
-	}
 	return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 }
 

@@ -22,7 +22,7 @@ enum {
 
 /** Zero-initialised is valid. */
 struct snapshot {
-	bool thorough; /* public: reads strongly, and also the anchor and the index of a sorted set. Needs FEATURE_PAGE_REPAIR */
+	bool thorough;           /* public: reads strongly, and also the anchor and the index of a sorted set */
 	struct kv_item item;     /* read-only: the key as it is stored. It may no longer be a root */
 	struct coll_parts parts; /* public: reads the items of a root */
 	struct page_spool spool; /* private */

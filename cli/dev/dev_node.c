@@ -203,10 +203,7 @@ void dev_node_signal(const struct dev_node *node, int signal_number)
 		kill(pid, signal_number);
 }
 
-/**
- * Turns the Redis port on, unless the user has configured it. The variable is used because kvd 0.1.0 refuses a file
- * with a key that it does not know, and a directory has to work with every release.
- */
+/** In the child: turns the Redis port on, unless the user has configured it. */
 static void enable_redis(const char *config)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -214,7 +211,7 @@ static void enable_redis(const char *config)
 		setenv("KVD_LISTEN_REDIS", "127.0.0.1:0", /* replace= */ 0);
 }
 
-/** In the child: names the cluster's secret, unless the user has. A variable, because kvd 0.1.0 refuses the key. */
+/** In the child: names the cluster's secret, unless the user has. */
 static void share_secret(const struct dev_node *node, const char *config)
 {
 	char path[DEV_PATH_SIZE], real[PATH_MAX];

@@ -136,17 +136,9 @@ static const char *find_awaited_region(const struct survey *s, size_t i)
 static void take_certificate(const struct kv_node_status *answer, struct doctor_node *n)
 {
 	uint64_t place = survey_counter(answer, "certificate_ending");
-	if (place != 0) {
-		n->certificate_ends = true;
-		n->certificate_is_ca = place > 1;
-		n->certificate_left_s = survey_counter(answer, "certificate_ending_left_s");
-		return;
-	}
-
-	/* Up to 0.9.0 a node reports only the first of its chain to expire, and up to 0.8.0 not its lifetime. */
-	uint64_t lifetime_s = survey_counter(answer, "certificate_lifetime_s");
-	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
-	n->certificate_ends = lifetime_s == 0 || certificate_is_ending(n->certificate_left_s, lifetime_s);
+	n->certificate_ends = place != 0;
+	n->certificate_is_ca = place > 1;
+	n->certificate_left_s = survey_counter(answer, "certificate_ending_left_s");
 }
 
 #define SLOW_START_TRIP_US (20 * USEC_PER_MSEC) /* a further round trip matters from this on */
@@ -226,27 +218,22 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 static void fill_limits(const struct kv_node_status *before, const struct kv_node_status *answer,
 			struct doctor_node *n)
 {
-	if (survey_has_counter(answer, "disk_reserve_bytes"))
-		n->disk = (struct doctor_disk){.size = survey_counter(answer, "disk_size_bytes"),
-					       .free = survey_counter(answer, "disk_free_bytes"),
-					       .reserve = survey_counter(answer, "disk_reserve_bytes"),
-					       .live = survey_counter(answer, "disk_live_bytes"),
-					       .garbage = survey_counter(answer, "disk_garbage_bytes"),
-					       .backups = survey_counter(answer, "disk_backup_bytes"),
-					       .shared = survey_counter(answer, "disk_shared_bytes"),
-					       .missing = survey_counter(answer, "disk_missing_bytes")};
+	n->disk = (struct doctor_disk){.size = survey_counter(answer, "disk_size_bytes"),
+				       .free = survey_counter(answer, "disk_free_bytes"),
+				       .reserve = survey_counter(answer, "disk_reserve_bytes"),
+				       .live = survey_counter(answer, "disk_live_bytes"),
+				       .garbage = survey_counter(answer, "disk_garbage_bytes"),
+				       .backups = survey_counter(answer, "disk_backup_bytes"),
+				       .shared = survey_counter(answer, "disk_shared_bytes"),
+				       .missing = survey_counter(answer, "disk_missing_bytes")};
 
 	for (enum capacity_kind kind = 0; kind < CAPACITY_COUNT; kind++) {
 		n->capacities[kind].used = survey_counter(answer, capacity_about(kind)->used_counter);
 		n->capacities[kind].max = survey_counter(answer, capacity_about(kind)->max_counter);
 	}
 
-	n->client_certificate.client = survey_counter(answer, "client_certificate_id");
-	n->client_certificate.left_s = survey_counter(answer, "client_certificate_left_s");
-	if (survey_has_counter(answer, "client_overdue_id")) { /* such a node allows for short-lived certificates */
-		n->client_certificate.client = survey_counter(answer, "client_overdue_id");
-		n->client_certificate.left_s = survey_counter(answer, "client_overdue_left_s");
-	}
+	n->client_certificate.client = survey_counter(answer, "client_overdue_id");
+	n->client_certificate.left_s = survey_counter(answer, "client_overdue_left_s");
 	n->old_password.client = survey_counter(answer, "client_password_id");
 	n->old_password.left_s = survey_counter(answer, "client_password_left_s");
 

@@ -18,7 +18,7 @@ int archive_intent_declare(struct ctl *ctl)
 	enum kv_status status = kv_archive_info(ctl->client, &info, &err);
 	if (status == KV_OK && !info.archived)
 		status = kv_archive_lock(ctl->client, &options, &token, &err);
-	if (status != KV_OK && status != KV_CONDITION_FAILED && status != KV_UNSUPPORTED)
+	if (status != KV_OK && status != KV_CONDITION_FAILED)
 		return ctl_fail(ctl, "cannot record that this cluster needs an archive", &err);
 	if (token == 0)
 		return 0;

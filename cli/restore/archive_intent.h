@@ -12,7 +12,7 @@
 
 #include "cli/ctl/ctl.h"
 
-/** Changes nothing if the cluster knows already, or is below feature level 4. Needs the role backup. Returns the exit code. */
+/** Changes nothing if the cluster knows already. Needs the role backup. Returns the exit code. */
 int archive_intent_declare(struct ctl *ctl);
 
 /** True if the ENTRIES of a backup (restore_catalog.h) say that its cluster was archived. */

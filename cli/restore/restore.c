@@ -64,8 +64,7 @@ static int prepare_partial(struct restore *r)
 		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
 	if (code != 0 || (ctl->args.dry_run && r->buckets.created > 0))
 		return code;
-	r->lease = (struct restore_lease){
-		.bucket = r->buckets.items[0].to, .identity = r->identity, .possible = r->target.records};
+	r->lease = (struct restore_lease){.bucket = r->buckets.items[0].to, .identity = r->identity};
 	return restore_lease_take(&r->lease, ctl);
 }
 
@@ -258,8 +257,7 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 		code = restore_target_open(&r.target, ctl, r.partial ? RESTORE_PARTIAL : RESTORE_FULL,
 					   source->cluster);
 	if (code == 0)
-		code = restore_progress_open(&r.progress, ctl, source,
-					     r.target.records && !r.partial && !ctl->args.dry_run);
+		code = restore_progress_open(&r.progress, ctl, source, !r.partial && !ctl->args.dry_run);
 	if (code == 0)
 		code = source->open(source->arg, r.progress.wanted, entries);
 	if (code == 0)

@@ -36,7 +36,7 @@ static uint32_t database_named(const char *name)
 
 struct target {
 	struct ctl *ctl;
-	struct kv_catalog *catalog; /* NULL: a release without named buckets */
+	struct kv_catalog *catalog;
 	struct kv_error err;
 };
 
@@ -46,7 +46,7 @@ static bool target_fetch(struct target *t)
 {
 	enum kv_status status = kv_catalog_get(t->ctl->client, KV_CATALOG_BUCKETS, /* name= */ NULL,
 					       ctl_timeout_ms(t->ctl), &t->catalog, &t->err);
-	return status == KV_OK || status == KV_UNSUPPORTED;
+	return status == KV_OK;
 }
 
 /** By NAME, or for NULL by NUMBER. */

@@ -117,7 +117,7 @@ static int try_to_take(struct restore_lease *c, struct ctl *ctl)
 	CLEANUP(buf_release) struct buf earlier = BUF_INIT;
 	struct kv_error err;
 	bool running = false;
-	if (c->possible && load(c, ctl, &earlier, &running, &err) != KV_OK)
+	if (load(c, ctl, &earlier, &running, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 
 	/* This run completes an earlier one. */

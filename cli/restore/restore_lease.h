@@ -15,13 +15,13 @@
 
 enum { RESTORE_LEASE_TTL_MS = 7 * 24 * 3600 * 1000 };
 
-/** The caller sets the first three fields. It owns nothing. */
+/** The caller sets the first two fields. It owns nothing. */
 struct restore_lease {
 	uint32_t bucket;
 	const char *identity;      /* of the state, in words */
-	bool possible;             /* the cluster's feature level has hidden keys */
 	bool would_refuse;         /* read-only: only --dry-run has let the restore go on */
 	struct kv_version version; /* private: of the key, as last read or written */
+	bool possible;             /* private: the user's grants cover the key */
 	bool held;                 /* private */
 };
 

@@ -121,7 +121,7 @@ int restore_login_begin(struct restore_login *l, struct ctl *ctl, const char *so
 	kv_login_free(login);
 	if (needs_admin && l->required && !is_admin && resume(l, ctl))
 		return 0;
-	if (status != KV_OK && status != KV_UNSUPPORTED) /* a release without users */
+	if (status != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (!needs_admin || !l->required || is_admin)
 		return 0;

@@ -165,10 +165,6 @@ int restore_progress_open(struct restore_progress *p, struct ctl *ctl, const str
 		   args->no_expiry);
 	snprintf(p->key, sizeof p->key, "\xff" STAGING_KEY_INFIX "%016llx",
 		 (unsigned long long)hash64_seeded(buf_slice(&name), source->variant));
-	if (args->shares > 0 && !enabled) {
-		ctl_say(ctl, "--share needs a newer feature level in this cluster; run kvctl upgrade finalize");
-		return status_exit_code(KV_UNSUPPORTED);
-	}
 	if (enabled && load_if_valid(p, ctl, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (args->share > 1 && !p->recorded) {

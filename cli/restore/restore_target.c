@@ -3,7 +3,6 @@
 
 #include <kv/catalog.h>
 
-#include "base/feature.h"
 #include "cli/restore/restore_buckets.h"
 #include "cli/restore/restore_login.h"
 #include "schema/restore_record.h"
@@ -16,11 +15,8 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 	if (kv_cluster_info(ctl->client, &here, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	t->same_cluster = strcmp(cluster, here.uuid) == 0;
-	t->records = here.feature_level >= FEATURE_RESTORE;
-	t->records_end = here.feature_level >= FEATURE_RESTORE_END;
 	/* The user of a partial restore may have nothing but grants. */
-	if (here.feature_level >= FEATURE_ARCHIVE && kv_archive_info(ctl->client, &t->info, &err) != KV_OK &&
-	    kind != RESTORE_PARTIAL)
+	if (kv_archive_info(ctl->client, &t->info, &err) != KV_OK && kind != RESTORE_PARTIAL)
 		return ctl_fail(ctl, NULL, &err);
 	t->would_refuse = t->info.standby && kind != RESTORE_STANDBY;
 	if (t->same_cluster && kind == RESTORE_STANDBY)
@@ -101,9 +97,8 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 		return 0;
 	}
 	ctl_say(ctl,
-		"this cluster holds %s, which would be mixed with %s. Use a new cluster%s, or pass --yes to %s",
-		holds, identity, *earlier ? ", complete the first restore with the same backup or --at" : "",
-		t->records ? "accept parts of transactions" : "complete a restore of the same state");
+		"this cluster holds %s, which would be mixed with %s. Use a new cluster%s, or pass --yes to accept parts of transactions",
+		holds, identity, *earlier ? ", complete the first restore with the same backup or --at" : "");
 	t->would_refuse = true;
 	return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);
 }
@@ -118,7 +113,7 @@ static bool is_recorded(struct ctl *ctl, const char *record)
 int restore_target_record(struct restore_target *t, struct ctl *ctl, const char *identity)
 {
 	KV_ASSERT(t->kind == RESTORE_FULL && *identity);
-	if (!t->records || ctl->args.dry_run || strcmp(t->info.source, identity) == 0)
+	if (ctl->args.dry_run || strcmp(t->info.source, identity) == 0)
 		return 0;
 
 	/* Another share may have made the same change first. */
@@ -133,7 +128,7 @@ int restore_target_record(struct restore_target *t, struct ctl *ctl, const char 
 int restore_target_begin(struct restore_target *t, struct ctl *ctl, const char *identity)
 {
 	CLEANUP(buf_release) struct buf record = BUF_INIT;
-	buf_printf(&record, "%s%s", t->records_end ? RESTORE_RECORD_INCOMPLETE : "", identity);
+	buf_printf(&record, RESTORE_RECORD_INCOMPLETE "%s", identity);
 	return restore_target_record(t, ctl, buf_cstr(&record));
 }
 

@@ -21,12 +21,10 @@ enum restore_kind { RESTORE_PARTIAL, RESTORE_FULL, RESTORE_STANDBY };
 struct restore_target {
 	enum restore_kind kind;
 	bool same_cluster;           /* as the source's */
-	bool records;                /* its feature level has kv_restore_begin */
-	bool records_end;            /* and schema/restore_record.h */
 	bool empty;                  /* restore_target_check found no key at all */
 	bool mixes;                  /* it found keys or another restore, and let that pass with a warning */
 	bool would_refuse;           /* only --dry-run has let the restore go on */
-	struct kv_archive_info info; /* zero below feature level 4 */
+	struct kv_archive_info info; /* zero if the user of a partial restore may not read it */
 };
 
 /** Refuses what the source's CLUSTER, an ID, rules out by itself: that same cluster, and a standby that it does not feed. */

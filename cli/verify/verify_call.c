@@ -38,9 +38,6 @@ static enum history_outcome record_failure(struct history *h, struct history_op 
 					   const struct kv_item *item)
 {
 	enum kv_refusal refusal = kv_item_refusal(item);
-	/* A node of release 0.2.0 gives no reason. It may have been the fence, so the response says nothing about the value. */
-	if (refusal == KV_REFUSAL_NONE && op->fence != 0)
-		return HISTORY_REFUSED;
 	op->fenced_off = refusal == KV_REFUSAL_FENCE;
 	op->version = stamp_of(item->version);
 	if (stamp_is_none(op->version)) {

@@ -11,8 +11,7 @@ struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_
 {
 	struct kv_node *nodes = NULL;
 	size_t count = 0;
-	struct verify_nodes all = {.silent = kv_nodes(client, &nodes, &count, NULL) != KV_OK,
-				   .uptime_min_ms = UINT32_MAX};
+	struct verify_nodes all = {.silent = kv_nodes(client, &nodes, &count, NULL) != KV_OK};
 	for (size_t i = 0; i < count; i++) {
 		struct kv_node_status *status = NULL;
 		if (nodes[i].state == KV_NODE_REMOVED || nodes[i].state == KV_NODE_STAGED)
@@ -23,9 +22,6 @@ struct verify_nodes verify_nodes_ask(struct kv_client *client, unsigned timeout_
 		}
 		all.silent |= !status->ready;
 		all.held += survey_counter(status, "held_writes");
-		all.yielded |= survey_counter(status, "held_conflicts") > 0;
-		all.evicted |= survey_counter(status, "ledger_dropped") > 0;
-		all.uptime_min_ms = MIN(all.uptime_min_ms, status->uptime_ms);
 		kv_node_status_free(status);
 	}
 	kv_nodes_free(nodes);

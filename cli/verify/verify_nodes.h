@@ -9,10 +9,7 @@
 
 struct verify_nodes {
 	bool silent;   /* one does not respond, or is not ready */
-	bool yielded;  /* a held write has lost on one of them since it started */
-	bool evicted;  /* one has dropped an entry of its conflict ledger */
 	uint64_t held; /* writes, on those that respond */
-	uint64_t uptime_min_ms;
 };
 
 /** Asks each member in turn, for up to TIMEOUT_MS. */

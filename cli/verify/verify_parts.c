@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <kv/catalog.h>
 
-#include "base/feature.h"
 #include "cli/ctl/ctl.h"
 #include "cli/verify/verify_end.h"
 #include "cli/verify/verify_nodes.h"
@@ -118,7 +117,6 @@ static void open_shop(struct verify_parts *p, const struct ctl *ctl)
 void verify_parts_open(struct verify_parts *p, struct verify_load *load, const struct ctl *ctl, uint64_t seed)
 {
 	struct kv_client *client = ctl->client;
-	struct kv_cluster_info info;
 	struct kv_error err;
 	*p = (struct verify_parts){
 		.load = load,
@@ -130,25 +128,13 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, const s
 			  {.check = "available",
 			   .what = "Redis commands at level available",
 			   .field = "available_writes"}}};
-	uint64_t level = kv_cluster_info(client, &info, NULL) == KV_OK ? info.feature_level : UINT64_MAX;
-	for (uint32_t i = 0; i < VERIFY_PART_SHOP; i++) {
-		unsigned needed = i == VERIFY_PART_ANY ? FEATURE_HELD : FEATURE_TXN;
-		if (level < needed)
-			buf_printf(&p->parts[i].skipped,
-				   "they need feature level %u, and the cluster is at %" PRIu64, needed, level);
-	}
-	load->plan.has_replies = level >= FEATURE_REPLIES;
-	if (level < FEATURE_TXN)
-		return;
 	if (verify_scan_open(&p->scan, load, seed, &err) != KV_OK)
 		skip(p, VERIFY_PART_SCANS, &err);
 	if (verify_watch_open(&p->watch, load, client, &err) != KV_OK)
 		skip(p, VERIFY_PART_WATCHES, &err);
 	open_transfers(p, client);
 	open_any(p);
-	p->shop.merges = level >= FEATURE_MERGE;
-	if (level >= FEATURE_AVAILABLE)
-		open_shop(p, ctl);
+	open_shop(p, ctl);
 }
 
 void verify_parts_start(struct verify_parts *p, uint64_t seed)

@@ -2,7 +2,7 @@
 /**
  * The parts of kvctl verify that run beside its load: ordered scans, watches, transactions, writes with acks=any and Redis
  * commands at level available. A part that the cluster or the user's grants do not allow is skipped, with the reason. The last
- * one is left out in silence where no client could use it: without a Redis port, or below its feature level.
+ * one is left out in silence where no client could use it: without a Redis port.
  *
  * Transactions need a named bucket with strong writes. A cluster can only ever drop a limited number of buckets, so all runs
  * share one, VERIFY_TXN_BUCKET, each under its own key prefix. The first run creates it.

@@ -261,7 +261,7 @@ void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *re
 	draw_by_role(p, op, ret_hash);
 
 	/* Not `all`: what it adds depends on moves and lost disks, which the history of a live cluster lacks. */
-	bool may_ask = p->has_replies && op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL;
+	bool may_ask = op->kind == HISTORY_GET && op->level == HISTORY_EVENTUAL;
 	if (may_ask && verify_plan_percent(p, 60))
 		op->replies = verify_plan_percent(p, 80) ? HISTORY_REPLIES_MAJORITY : HISTORY_REPLIES_ONE;
 

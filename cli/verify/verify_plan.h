@@ -51,7 +51,6 @@ struct verify_plan {
 	uint32_t key_count;                       /* read-only: keys so far */
 	uint64_t values;                          /* private: given out */
 	uint64_t drawn;                           /* private: operations */
-	bool has_replies;                         /* the cluster takes `replies`, so some eventual gets name it */
 };
 
 void verify_plan_init(struct verify_plan *p, uint64_t seed, uint32_t busy_count);

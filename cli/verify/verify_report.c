@@ -81,7 +81,7 @@ static json_t *checks_json(const struct verify_result *r)
 	json_t *names = json_array();
 	for (size_t i = 0; r->judged && i < ARRAY_SIZE(history_checks); i++)
 		json_array_append_new(names, json_string(history_checks[i]));
-	if (r->judged && r->parts->load->plan.has_replies)
+	if (r->judged)
 		json_array_append_new(names, json_string("overlap"));
 	for (size_t i = 0; r->copies_judged && i < ARRAY_SIZE(copy_checks); i++)
 		json_array_append_new(names, json_string(copy_checks[i]));

@@ -285,7 +285,6 @@ void verify_shop_start(struct verify_shop *s, uint64_t seed)
 	KV_ASSERT(!s->shoppers && s->port_count > 0);
 	s->shopper_count = MIN(MAX(s->load->client_count, s->load->plan.busy_count), (uint32_t)SHOPPERS_MAX);
 	s->shoppers = xcalloc(s->shopper_count, sizeof *s->shoppers);
-	s->start_us = clock_mono_us();
 	pthread_mutex_init(&s->lock, NULL);
 	for (uint32_t i = 0; i < s->shopper_count; i++) {
 		struct shopper *w = &s->shoppers[i];
@@ -311,7 +310,6 @@ void verify_shop_stop(struct verify_shop *s)
 /** One pass over all keys. */
 struct shop_audit {
 	struct verify_shop *shop;
-	const struct verify_nodes *nodes;
 	struct verdict *excess;
 	struct verdict missing; /* the first write that is nowhere */
 	struct error failure;
@@ -332,35 +330,6 @@ static struct customer_keys keys_in(const redisReply *reply, uint32_t customer)
 	return found;
 }
 
-static bool is_in_ledger(const struct verify_shop *s, const char *key)
-{
-	struct kv_ledger_options o = KV_LEDGER_OPTIONS_INIT;
-	struct kv_ledger *ledger;
-	struct kv_ledger_entry entry;
-	o.bucket = s->bucket;
-	o.timeout_ms = s->load->timeout_ms;
-	o.key = kv_slice_str(key);
-	if (kv_ledger_open(verify_load_client(s->load, 0), &o, &ledger, NULL) != KV_OK)
-		return false;
-	enum kv_status status = KV_AGAIN;
-	while (status != KV_OK && status != KV_NOT_FOUND)
-		status = kv_ledger_next(ledger, &entry, NULL);
-	kv_ledger_close(ledger);
-	return status == KV_OK;
-}
-
-/** Where nothing merges, a write may yield and go to the ledger. A restart resets the count of those, and may lose entries. */
-static bool may_have_yielded(const struct shop_audit *a, uint32_t customer, enum customer_key key)
-{
-	const struct verify_shop *s = a->shop;
-	if (s->merges)
-		return false;
-	if (a->nodes->uptime_min_ms * USEC_PER_MSEC < clock_mono_us() - s->start_us)
-		return true;
-	return a->nodes->yielded &&
-	       (a->nodes->evicted || key == CUSTOMER_SESSION || is_in_ledger(s, name_of(s, customer, key).text));
-}
-
 static bool audit_key(struct shop_audit *a, struct redis_link *link, uint32_t customer, enum customer_key key)
 {
 	CLEANUP(redis_reply_release) redisReply *reply = NULL;
@@ -374,7 +343,7 @@ static bool audit_key(struct shop_audit *a, struct redis_link *link, uint32_t cu
 	const struct customer_finding f = verify_customer_judge(&a->shop->customers[customer], key, &found);
 	struct verdict *v = f.has_excess ? a->excess : &a->missing;
 	a->shop->missing += f.missing;
-	if (*f.text && !v->violated && (f.has_excess || !may_have_yielded(a, customer, key)))
+	if (*f.text && !v->violated)
 		verdict_fail(v, "available", UINT32_MAX, "%s %s", name_of(a->shop, customer, key).text, f.text);
 	return true;
 }
@@ -411,7 +380,7 @@ enum kv_status verify_shop_check(struct verify_shop *s, unsigned wait_ms, bool (
 			verify_nodes_ask(verify_load_client(s->load, 0), s->load->timeout_ms);
 		if (nodes.held > 0 && !last)
 			continue;
-		struct shop_audit a = {.shop = s, .nodes = &nodes, .excess = v};
+		struct shop_audit a = {.shop = s, .excess = v};
 		bool read = audit(&a, port++, stops);
 		if (v->violated || (read && nodes.held == 0 && !a.missing.violated))
 			return KV_OK;

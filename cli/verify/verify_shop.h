@@ -21,7 +21,6 @@ struct verify_shop {
 	/* Set by the caller. */
 	const struct verify_load *load;
 	uint32_t bucket; /* VERIFY_TXN_BUCKET */
-	bool merges;     /* the cluster has FEATURE_MERGE. Below it, a held write may yield */
 
 	/* Read-only. */
 	_Atomic uint64_t done; /* writes that were acknowledged */
@@ -33,7 +32,6 @@ struct verify_shop {
 	struct redis_url *ports;
 	struct shopper *shoppers; /* NULL before the start */
 	uint32_t shopper_count;
-	usec_t start_us;
 	_Atomic bool stop;
 	pthread_mutex_t lock; /* of all below, while the shoppers run */
 	struct verify_customer *customers;

@@ -22,8 +22,6 @@ static enum kv_status ask_once(struct kv_client *client, const struct msg *m, st
 		return status;
 	call.request.msg = *m;
 	status = call_run(client, &call, err);
-	if (status == KV_UNSUPPORTED)
-		(void)client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
 	if (status == KV_OK)
 		*ret = call.request.reply;
 	return status;

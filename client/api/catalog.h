@@ -9,7 +9,7 @@
 enum kv_status catalog_send_change(struct kv_client *client, struct catalog_change change, const char *password,
 				   unsigned timeout_ms, struct kv_error *err);
 
-/** The size of struct kv_bucket_policy up to release 0.9.0. */
+/** The `size` of a listed policy (<kv/catalog.h>). */
 #define POLICY_SHORT_SIZE offsetof(struct kv_bucket_policy, replies)
 
 #endif

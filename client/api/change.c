@@ -58,13 +58,6 @@ enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone
 enum kv_status kv_node_drain(struct kv_client *client, uint16_t node, uint64_t epoch, unsigned timeout_ms,
 			     struct kv_error *err)
 {
-	struct kv_cluster_info info;
-	enum kv_status status = kv_cluster_info(client, &info, err);
-	if (status != KV_OK)
-		return status;
-	if (info.feature_level < FEATURE_DRAIN)
-		return client_error(err, KV_UNSUPPORTED,
-				    "an older node would only stage the removal" FEATURE_ADVICE);
 	const struct msg_change what = {.kind = NODE_LEAVE, .node = node, .epoch = epoch, .at_once = true};
 	return change(client, what, timeout_ms, err);
 }
@@ -74,30 +67,18 @@ enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned ti
 	return change(client, (struct msg_change){.kind = NODE_KEEP, .node = node}, timeout_ms, err);
 }
 
-/** A node from before feature LEVEL cannot decode the change, so its refusal does not say why. */
-static enum kv_status change_since(struct kv_client *client, uint32_t level, struct msg_change what,
-				   unsigned timeout_ms, struct kv_error *err)
-{
-	struct kv_cluster_info info;
-	enum kv_status status = change(client, what, timeout_ms, err);
-	if (status == KV_INVALID && kv_cluster_info(client, &info, NULL) == KV_OK && info.feature_level < level)
-		return client_error(err, KV_REFUSED,
-				    "nodes of an older version cannot follow this change" FEATURE_ADVICE);
-	return status;
-}
-
 enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replicas, unsigned timeout_ms,
 				       struct kv_error *err)
 {
 	const struct msg_change what = {.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = replicas};
-	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
+	return change(client, what, timeout_ms, err);
 }
 
 enum kv_status kv_node_set_weight(struct kv_client *client, uint16_t node, uint32_t weight, unsigned timeout_ms,
 				  struct kv_error *err)
 {
 	const struct msg_change what = {.kind = NODE_WEIGHT, .node = node, .weight = weight};
-	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
+	return change(client, what, timeout_ms, err);
 }
 
 enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const char *zone, unsigned timeout_ms,
@@ -107,7 +88,7 @@ enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const c
 	if (what.zone.size > NAME_SIZE_MAX)
 		return client_error(err, KV_INVALID, "a zone has at most %u bytes, not %zu", NAME_SIZE_MAX,
 				    what.zone.size);
-	return change_since(client, FEATURE_SHAPE, what, timeout_ms, err);
+	return change(client, what, timeout_ms, err);
 }
 
 static enum kv_status change_region(struct kv_client *client, enum change_kind kind, const char *name,
@@ -116,7 +97,7 @@ static enum kv_status change_region(struct kv_client *client, enum change_kind k
 	const struct msg_change what = {
 		.kind = kind, .node = NODE_NONE, .region = slice_str(name ? name : ""), .replicas = replicas};
 	enum kv_status status = admin_check_region(name, replicas, err);
-	return status == KV_OK ? change_since(client, FEATURE_REGIONS, what, timeout_ms, err) : status;
+	return status == KV_OK ? change(client, what, timeout_ms, err) : status;
 }
 
 enum kv_status kv_region_name(struct kv_client *client, const char *name, unsigned timeout_ms, struct kv_error *err)
@@ -264,10 +245,6 @@ enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned t
 		return status;
 	call.request.msg.change = (struct msg_change){.kind = NODE_LEAVE, .node = node};
 	status = call_run(client, &call, err);
-	if (status == KV_UNSUPPORTED)
-		return client_error(
-			err, status,
-			"a node before 0.5.0 plans only what is staged; upgrade every node, or run 'kvctl node remove' and then 'kvctl node keep'");
 	if (status != KV_OK)
 		return status;
 	*ret_plan = plan_build(&call.request.reply->msg.plan);

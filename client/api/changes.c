@@ -20,13 +20,6 @@ struct kv_base {
 	struct kv_change change;
 };
 
-/** A node of an earlier release would ignore what the requests ask for. */
-static enum kv_status check_level(struct kv_client *client, struct kv_error *err)
-{
-	struct kv_archive_info info = {.size = sizeof info};
-	return kv_archive_info(client, &info, err);
-}
-
 static struct kv_change change_of_key(const struct scan_item *item, bool deleted)
 {
 	struct kv_change change = {.kind = deleted ? KV_CHANGE_DELETE : KV_CHANGE_PUT,
@@ -48,9 +41,7 @@ enum kv_status kv_changes_open(struct kv_client *client, struct kv_slice cursor,
 			       struct kv_error *err)
 {
 	struct kv_watch *watch = NULL;
-	enum kv_status status = check_level(client, err);
-	if (status == KV_OK)
-		status = watch_open_all(client, cursor, &watch, err);
+	enum kv_status status = watch_open_all(client, cursor, &watch, err);
 	if (status != KV_OK)
 		return status;
 	*ret_changes = xcalloc(1, sizeof **ret_changes);
@@ -114,14 +105,14 @@ void kv_changes_close(struct kv_changes *changes)
 enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base, struct kv_error *err)
 {
 	struct reply *map = NULL;
-	enum kv_status status = check_level(client, err);
-	if (status == KV_OK)
-		status = map_get(client, CHANGE_DEADLINE_MS, &map, err);
+	enum kv_status status = map_get(client, CHANGE_DEADLINE_MS, &map, err);
 	if (status != KV_OK)
 		return status;
 	*ret_base = xcalloc(1, sizeof **ret_base);
 	struct scan_walk *walk = &(*ret_base)->walk;
-	walk->cluster = (struct scan_quorum){.client = client, .map = map, .timeout_ms = CHANGE_DEADLINE_MS};
+	walk->client = client;
+	walk->map = map;
+	walk->timeout_ms = CHANGE_DEADLINE_MS;
 	walk->request = (struct msg_request){.level = LEVEL_STRONG,
 					     .all_buckets = true,
 					     .fences = true,

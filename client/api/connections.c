@@ -68,11 +68,7 @@ static enum kv_status ask(struct kv_client *client, struct call *call, uint16_t 
 	if (status != KV_OK)
 		return status;
 	call->request.msg.client_query = *query;
-	status = call_run(client, call, err);
-	if (status == KV_UNSUPPORTED)
-		(void)client_error(err, status,
-				   "the node cannot list or close connections; upgrade it to kvd 0.4.0");
-	return status;
+	return call_run(client, call, err);
 }
 
 enum kv_status kv_connections_get(struct kv_client *client, const char *target,

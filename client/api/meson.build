@@ -21,8 +21,6 @@ client_sources += files(
   'outcome.c',
   'regions.c',
   'scan.c',
-  'scan_page.c',
-  'scan_quorum.c',
   'scan_sort.c',
   'scan_walk.c',
   'shared_gets.c',

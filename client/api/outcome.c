@@ -110,7 +110,7 @@ static bool is_ruled_out(const struct outcome_search *s, const struct outcome_qu
 		return write_id_place(&s->what.write) == WRITE_IN_BUCKET;
 
 	/* This user cannot have written there. */
-	return s->anywhere && (q->error.status == KV_DENIED || q->error.status == KV_UNSUPPORTED);
+	return s->anywhere && q->error.status == KV_DENIED;
 }
 
 /** One place that has the write decides. "Not applied" needs the word of all. */
@@ -198,8 +198,6 @@ static bool round_ask_named_buckets(struct outcome_round *round)
 	struct kv_error error;
 	enum kv_status status = kv_catalog_get(round->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, NULL,
 					       options_for(s, 0).timeout_ms, &catalog, &error);
-	if (status == KV_UNSUPPORTED) /* so no bucket has a name */
-		return false;
 	if (status != KV_OK) {
 		round_note_error(round, &error);
 		return true;
@@ -257,7 +255,7 @@ static enum kv_status search(struct kv_client *client, void *arg, struct kv_erro
 	enum kv_status status = ask_own_place(client, s, err);
 	if (status == KV_OK)
 		status = ask_anywhere(client, s, err);
-	else if (status == KV_INVALID || status == KV_DENIED || status == KV_UNSUPPORTED)
+	else if (status == KV_INVALID || status == KV_DENIED)
 		(void)ask_anywhere(client, s,
 				   &(struct kv_error){0}); /* only finding the write overrules that error */
 	if (status == KV_OK || is_found(s))

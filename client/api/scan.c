@@ -11,6 +11,7 @@
 #include "client/api/scan_walk.h"
 #include "client/engine/session.h"
 #include "proto/key_range.h"
+#include "proto/keyhash.h"
 
 /* The first byte of a cursor. A walk's position or the last key follows. */
 enum { CURSOR_WALK = 1, CURSOR_ASCENDING = 2, CURSOR_DESCENDING = 3 };
@@ -163,11 +164,11 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 						       .keys_only = o->keys_only}};
 	if (o->session && o->level == KV_LEVEL_SESSION)
 		walk->request.session = slice_of(scan->token, session_scan_token(o->session, scan->token));
-	options_set_replies(&walk->cluster.client->engine.config, o->replies, &walk->request);
+	options_set_replies(&walk->client->engine.config, o->replies, &walk->request);
 	walk->request.replies_open = o->replies == KV_REPLIES_DEFAULT;
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
-	enum kv_status status = map_get(walk->cluster.client, o->timeout_ms, &walk->cluster.map, err);
+	enum kv_status status = map_get(walk->client, o->timeout_ms, &walk->map, err);
 	if (status != KV_OK)
 		return status;
 	if (o->node != KV_NODE_NONE && o->node >= scan_walk_map(walk)->node_count)
@@ -198,9 +199,9 @@ enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_optio
 	if (status != KV_OK)
 		return status;
 	struct kv_scan *scan = xcalloc(1, sizeof *scan);
-	scan->walk.cluster.client = client;
+	scan->walk.client = client;
 	scan->options = o;
-	scan->walk.cluster.timeout_ms = o.timeout_ms;
+	scan->walk.timeout_ms = o.timeout_ms;
 	status = scan_begin(scan, err);
 	if (status != KV_OK) {
 		kv_scan_close(scan);
@@ -253,9 +254,6 @@ static bool leave_index(struct kv_scan *scan, const struct kv_error *why)
 	buf_clear(&scan->after);
 	buf_append_slice(&scan->after, buf_slice(&scan->walk.pager.cursor));
 
-	/* A node of 0.9.0 would call the walk invalid, which hides that only the index is missing. */
-	if (o->level == KV_LEVEL_SESSION && scan_walk_map(&scan->walk)->feature_level < FEATURE_REPLIES)
-		return false;
 	if (!scan_pager_fall_back(&scan->walk.pager, why->status))
 		return false;
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The items of a scan as the nodes return them, page by page (proto/scan_pager.h): from the key index, or partition by
- * partition, which works with every release.
+ * partition.
  *
  * Without the index, an eventual walk reads each page from one replica, and a strong one from a quorum. After an error the
  * walk is where it was, and the call may be repeated. One thread at a time.
@@ -9,27 +9,24 @@
 #ifndef KV_CLIENT_SCAN_WALK_H
 #define KV_CLIENT_SCAN_WALK_H
 
-#include "client/api/scan_quorum.h"
+#include "client/api/call.h"
 #include "proto/scan_pager.h"
 
 struct scan_walk {
 	/* Set by the owner before the first call. The rest is zero. */
-	struct scan_quorum cluster; /* an eventual walk keeps the map it began with */
+	struct kv_client *client;
+	struct reply *map;          /* a reference to the map that the walk began with */
+	uint32_t timeout_ms;        /* of each page; 0: the default */
 	struct msg_request request; /* what is asked for, and at which level; its slices are borrowed */
 	uint64_t route_hash;        /* picks the node that merges the pages of the index */
 	node_id node;               /* KV_NODE_NONE: any replica */
 
 	struct scan_pager pager; /* gave the present page, or gives the next one */
-	struct scan_page page;
-	bool has_page;
-	uint32_t rows; /* the limit of the next page after an empty one; 0: the request's */
+	struct reply *page;      /* a reference; NULL: the next page has yet to be fetched */
 	uint32_t next_item;
 };
 
-static inline const struct map_desc *scan_walk_map(const struct scan_walk *walk)
-{
-	return walk->cluster.map->msg.map.map;
-}
+static inline const struct map_desc *scan_walk_map(const struct scan_walk *walk) { return walk->map->msg.map.map; }
 
 /** *RET is valid until the next call. KV_NOT_FOUND: the walk is complete. */
 enum kv_status scan_walk_next(struct scan_walk *walk, const struct scan_item **ret, struct kv_error *err);

@@ -7,7 +7,7 @@
 
 #include "client/api/call.h"
 
-/** As kv_watch_open. The cluster has FEATURE_ARCHIVE. */
+/** As kv_watch_open. */
 enum kv_status watch_open_all(struct kv_client *client, struct kv_slice cursor, struct kv_watch **ret_watch,
 			      struct kv_error *err);
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/chain.h"
 
-#include "base/feature.h"
 #include "client/engine/engine.h"
 #include "proto/request_facts.h"
 
@@ -11,8 +10,8 @@ enum {
 	WINDOW_MAX = CONN_INFLIGHT_MAX / 8 * 7, /* the rest of the connection is for other keys */
 	WINDOW_SIZE = 4 << 20,                  /* bytes in flight */
 	WINDOW_CUT = 4,                         /* a failed run divides the window by this */
-	WINDOW_RETRIES = 3,     /* an older node gives a write that may have been applied a ballot of its own */
-	WINDOW_IN_DOUBT = 64,   /* a newer one decides so many in one ballot */
+	WINDOW_RETRIES = 3,     /* transactions that may have been applied, which a node decides one by one */
+	WINDOW_IN_DOUBT = 64,   /* other such writes, of which it decides so many in one ballot */
 	RUN_WRITES_MAX = 16384, /* then the best node is chosen again */
 	STEPS_MAX = 100,        /* of a transaction; nodes would not group larger ones */
 	SLOW_SHARE =
@@ -47,10 +46,9 @@ static struct request *after_tail(const struct write_chain *chain)
 bool write_chain_suits(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
-	const struct map_desc *map = r->engine->route.map;
 
-	/* An older node ignores the place, and any node may forward to one. */
-	if (!map || map->feature_level < FEATURE_CHAINS)
+	/* A chain goes to the first replica of its key, which only the map tells. */
+	if (!r->engine->route.map)
 		return false;
 
 	if (r->msg.opcode == OP_TXN)
@@ -89,9 +87,7 @@ static uint32_t window_for(const struct write_chain *chain, const struct request
 	if (!next->maybe_applied)
 		return chain->window;
 
-	bool retries_combine =
-		next->engine->route.map->feature_level >= FEATURE_PROMPT_RETRIES && next->msg.opcode != OP_TXN;
-	if (!retries_combine)
+	if (next->msg.opcode == OP_TXN)
 		return MIN(chain->window, (uint32_t)WINDOW_RETRIES);
 
 	/* One by one through a long queue, they would outlast the replicas' memory. */

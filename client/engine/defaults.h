@@ -5,7 +5,7 @@
  * The session and the retries of a request depend on its level, so the library has to know it before it sends. A request
  * that leaves something to its bucket takes the cached defaults, or none, and names them. A node that has other defaults
  * does nothing and returns them. The request takes those and is sent again, which costs one round trip for each bucket and
- * change. The lookup or creation of a bucket fills the cache too, so the first write has its level. A node of release 0.1.0 ignores all this.
+ * change. The lookup or creation of a bucket fills the cache too, so the first write has its level.
  *
  * Retries name the defaults too, so no write is acknowledged below the policy. Only strong tries recognize each other, so
  * a write that may have been applied never changes between strong and the other levels: a strong one stays strong, and

@@ -229,12 +229,8 @@ struct link *pick_hedge(const struct request *r)
 	return pick_of_row(r, now_us, LINK_HEALTHY);
 }
 
-/** A node answers a raw scan from its own disk, as release 0.1.0 answers every scan. It passes other requests on. */
-static bool any_node_serves(const struct request *r)
-{
-	return r->target != TARGET_ROW ||
-	       (!r->msg.request.raw && r->engine->route.map->feature_level >= FEATURE_RANGE);
-}
+/** A node answers a raw scan from its own disk. It passes other requests on. */
+static bool any_node_serves(const struct request *r) { return r->target != TARGET_ROW || !r->msg.request.raw; }
 
 struct link *pick_other(const struct request *r)
 {

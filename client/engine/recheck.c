@@ -21,10 +21,9 @@ static bool lacks_version(const struct request *r)
 	if (result->update.refusal == REFUSAL_UNKNOWN)
 		return compares || m->if_present;
 
-	/* A node names this reason for a repeated update that can have no other. Before 0.9.0 it did not say that the version is lost. */
-	bool may_be_lost = result->update.lost || r->id_given || r->sent_count > 1;
+	/* A node names this reason for a repeated update that can have no other. */
 	return r->msg.opcode == OP_UPDATE && result->update.refusal == REFUSAL_CONDITION && compares &&
-	       result->version.hlc == 0 && may_be_lost;
+	       result->version.hlc == 0 && result->update.lost;
 }
 
 static bool condition_fails(const struct msg_request *m, const struct msg_result *found)

@@ -54,20 +54,8 @@ static void choose_window(struct request *r, usec_t now_us)
 	if (r->maybe_applied || !lane_is_held(&r->lane) || m->level != LEVEL_STRONG || r->msg.opcode == OP_TXN)
 		return;
 
-	const struct map_desc *map = r->engine->route.map;
-	bool is_understood = map && map->feature_level >= FEATURE_PROMPT_RETRIES;
 	bool is_prompt = m->value.size < LINK_TRANSFER_SIZE_MIN && link_is_quick(r->at, now_us);
-	m->window_ms = is_understood && is_prompt ? DIRECT_WINDOW_SHORT_MS : 0;
-}
-
-static bool writes_collection(const struct msg *m)
-{
-	if (opcode_body(m->opcode, false) != BODY_REQUEST)
-		return false;
-	bool writes = m->request.type != VALUE_STRING;
-	for (uint32_t i = 0; i < m->request.txn.count; i++)
-		writes |= m->request.txn.steps[i].type != VALUE_STRING;
-	return writes;
+	m->window_ms = is_prompt ? DIRECT_WINDOW_SHORT_MS : 0;
 }
 
 static bool has_command(const struct msg *m)
@@ -90,54 +78,6 @@ static size_t frame_room(const struct msg *m)
 	return FIELDS_SIZE + request_size(&m->request) + (size_t)m->request.txn.count * STEP_FIELDS_SIZE;
 }
 
-/** Those that M waits for, or gives to a bucket. */
-static enum msg_acks acks_of(const struct msg *m)
-{
-	if (m->opcode == OP_CATALOG_CHANGE)
-		return m->catalog_change.change.policy.acks;
-
-	return opcode_body(m->opcode, false) == BODY_REQUEST ? m->request.acks : ACKS_DEFAULT;
-}
-
-/** What M needs and a node of feature level LEVEL lacks; NULL if nothing. */
-static const char *missing_feature(const struct msg *m, bool may_be_held, uint32_t level)
-{
-	/* It would ignore the type, and store a string. */
-	if (level < FEATURE_TYPES && writes_collection(m))
-		return "collections";
-
-	/* It would call the command malformed. */
-	if (level < FEATURE_PAGES && has_command(m))
-		return "collections";
-
-	if (level < FEATURE_HELD && may_be_held)
-		return "acks=any";
-
-	/* It would ignore the flag, and store a policy that promises less. */
-	if (level < FEATURE_AVAILABLE && m->opcode == OP_CATALOG_CHANGE &&
-	    m->catalog_change.change.policy.available)
-		return "available";
-
-	/* It would ignore the field, and read one replica. */
-	if (level < FEATURE_REPLIES && replies_are_several(request_replies(m)))
-		return "replies";
-
-	/* It would take a snapshot, perhaps with locks. */
-	if (level < FEATURE_READ_APART && m->opcode == OP_TXN && m->request.apart)
-		return "shared gets";
-
-	/* It would store a policy without them. */
-	if (level < FEATURE_REPLIES && m->opcode == OP_CATALOG_CHANGE &&
-	    catalog_change_has_replies(&m->catalog_change.change))
-		return "replies";
-
-	/* It would call the value malformed. */
-	if (level < FEATURE_REGIONS && acks_need_regions(acks_of(m)))
-		return acks_of(m) == ACKS_LOCAL ? "acks=local" : "acks=each";
-
-	return NULL;
-}
-
 /** KV_OK if R may go to the node that has answered on LINK. */
 static enum kv_status check_node(const struct request *r, const struct link *link, struct kv_error *err)
 {
@@ -153,18 +93,6 @@ static enum kv_status check_node(const struct request *r, const struct link *lin
 	bool sets_password = m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0;
 	if (sets_password && !credentials_may_travel(&e->config, &link->transport))
 		return client_error(err, KV_REFUSED, PASSWORD_KEPT_BACK, link->address);
-
-	/* The first nodes with transactions could not name a limit that is exceeded, and may close the connection. */
-	if (m->opcode == OP_TXN && link->feature_level == FEATURE_TXN) {
-		const char *limit = msg_txn_beyond_level_3(&m->request.txn);
-		if (limit)
-			return client_error(err, KV_TOO_LARGE, "%s", limit);
-	}
-
-	const char *feature = missing_feature(m, request_may_be_held(r), link->feature_level);
-	if (feature)
-		return client_error(err, KV_UNSUPPORTED, "%s is too old for %s" FEATURE_ADVICE, link->address,
-				    feature);
 
 	return KV_OK;
 }

@@ -172,13 +172,12 @@ struct link {
 	bool aside;                     /* read-only: only for requests that name this address */
 	bool is_bypass;    /* read-only: a second link to a node, which tells nothing about it (link_bypass.c) */
 	struct link *twin; /* read-only: its bypass, or the link whose bypass it is; NULL: none */
-	enum link_state state;  /* read-only */
-	bool draining;          /* read-only */
-	struct ilink dirty;     /* in the set's list */
-	node_id expected;       /* node of the map that should answer here, or NODE_NONE */
-	struct uuid node;       /* read-only: who answered last; zero: nobody yet */
-	uint32_t feature_level; /* read-only: the highest that the node supports */
-	uint32_t region;        /* of the node, by region_id, from its HELLO or the map; 0: none, or not known */
+	enum link_state state; /* read-only */
+	bool draining;         /* read-only */
+	struct ilink dirty;    /* in the set's list */
+	node_id expected;      /* node of the map that should answer here, or NODE_NONE */
+	struct uuid node;      /* read-only: who answered last; zero: nobody yet */
+	uint32_t region;       /* of the node, by region_id, from its HELLO or the map; 0: none, or not known */
 	char redis_address[ADDRESS_SIZE_MAX + 1]; /* read-only: of the node's Redis port; empty: none */
 	uint64_t owner;                           /* read-only: the user of this connection, for request IDs */
 	bool foreign; /* read-only: its last greeting came from a node of another cluster */
@@ -309,7 +308,7 @@ uint32_t link_arrived_pct(const struct link *link, const struct link_try *t);
 /** The whole size of the large response to a batch or a transaction that is arriving; 0 if none is. */
 size_t link_arriving_batch_size(const struct link *link);
 
-/** Asks the kernel whether one is leaving now, which an older node does not report. */
+/** Asks the kernel whether one is leaving now. */
 bool link_check_upload(struct link *link, usec_t now_us);
 
 /**

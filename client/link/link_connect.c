@@ -225,7 +225,7 @@ static void link_greet(struct link *link)
 		.hello =
 			{
 				.kind = HELLO_CLIENT,
-				.features = (UINT64_C(1) << FEATURE_PROMPT_RETRIES) - 1,
+				.features = (UINT64_C(1) << LEVEL_LOWEST) - 1,
 				.proto_min = PROTO_VERSION_MIN,
 				.proto_max = PROTO_VERSION_MAX,
 				.index = NODE_NONE,
@@ -294,7 +294,6 @@ static void link_open(struct link *link)
 	timer_clear(set, &link->timer);
 	link->node = hello->node;
 	link->region = hello->region;
-	link->feature_level = feature_level_of(hello->features);
 	snprintf(link->redis_address, sizeof link->redis_address, "%.*s", (int)hello->redis_address.size,
 		 hello->redis_address.size ? (const char *)hello->redis_address.data : "");
 	link->owner = request_owner(set->config->user[0] ? slice_str(set->config->user) : hello->user);

@@ -5,8 +5,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
-#include "base/feature.h"
-
 enum {
 	PAUSE_FIRST_MS = 100,
 	PAUSE_MAX_MS = 2000,
@@ -183,20 +181,14 @@ bool link_check_upload(struct link *link, usec_t now_us)
 	return link->is_uploading;
 }
 
-/** True if the node's answer to a PING says whether it has its quorums. */
-static bool link_reports_quorum(const struct link *link)
-{
-	return link_is_open(link) && link->feature_level >= FEATURE_PROMPT_RETRIES;
-}
-
 bool link_is_sound(const struct link *link, usec_t since_us)
 {
-	return link_reports_quorum(link) && link->unsound_us <= since_us;
+	return link_is_open(link) && link->unsound_us <= since_us;
 }
 
 bool link_lacks_quorum(const struct link *link)
 {
-	return link->unsound_us != 0 && link->quorum_us == 0 && link_reports_quorum(link);
+	return link->unsound_us != 0 && link->quorum_us == 0 && link_is_open(link);
 }
 
 void link_ask_quorums(struct link_set *set, usec_t now_us)
@@ -206,7 +198,7 @@ void link_ask_quorums(struct link_set *set, usec_t now_us)
 
 	set->quorums_asked_us = now_us;
 	for (uint32_t i = 0; i < set->count; i++) {
-		if (!set->all[i]->aside && link_reports_quorum(set->all[i]))
+		if (!set->all[i]->aside && link_is_open(set->all[i]))
 			link_check(set->all[i]);
 	}
 }
@@ -215,7 +207,7 @@ void link_note_quorum(struct link *link, const struct msg_result *pong)
 {
 	bool has_quorum = !pong->try_other || pong->busy;
 	link->unsound_us = pong->try_other ? link->heard_us : 0;
-	link->quorum_us = has_quorum && link_reports_quorum(link) ? link->heard_us : 0;
+	link->quorum_us = has_quorum && link_is_open(link) ? link->heard_us : 0;
 
 	struct link_set *set = link->set;
 	set->quorum_us = 0;

@@ -2,7 +2,7 @@
 /**
  * A lease: a key with a time to live that one holder has at a time (decision 0030). The holder creates it if it is
  * absent, and renews, replaces or deletes it on condition that the version is still its own. The fencing token is the
- * clock part of the version that created it. This is the protocol of release 0.1.0, whose holders it excludes.
+ * clock part of the version that created it.
  *
  * The holder counts the time from before each request, less LEASE_GUARD_MS. A lease that has been lost stays lost,
  * whatever a late response says. A write in doubt is resolved by its request ID before the next one.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The waiting part of a call that tries something until its time is up. Between tries it sleeps until a key changes,
- * by a watch on that key. Where there are no watches (below feature level 3) it polls. One thread.
+ * by a watch on that key. If the watch is refused, it polls. One thread.
  */
 #ifndef KV_CLIENT_RECIPES_WAIT_H
 #define KV_CLIENT_RECIPES_WAIT_H

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups of a cluster that is written to, and a new cluster made of them.
 
-usage: backup.py KVCTL KVD KVD_BEFORE      (KVD_BEFORE: of a release that knows no backups)
+usage: backup.py KVCTL KVD
 """
 
 import os
@@ -91,7 +91,7 @@ def assert_restored(new, written):
     equal(0 < int(new.must('ttl', 'short')) <= 3600_000, True)
 
 
-def two_of_three_nodes_are_enough_for_a_new_cluster_of_four(kvctl, kvd, _):
+def two_of_three_nodes_are_enough_for_a_new_cluster_of_four(kvctl, kvd):
     with Cluster(kvctl, kvd) as ctl:
         fill(ctl)
         written = back_up_under_load(ctl)
@@ -151,14 +151,12 @@ def damage_is_found_on_the_node_and_in_a_copy(ctl):
     contains(talk, 'the cluster that was backed up')
 
 
-def a_node_down_or_too_old_is_named_and_the_rest_is_told(kvctl, kvd, before):
+def a_node_that_is_down_is_named_and_the_rest_is_told(kvctl, kvd):
     with Cluster(kvctl, kvd) as ctl:
         ctl.kill('n3')
-        equal(ctl.run('dev', 'start', 'n3', '--dir', ctl.dir, KVD=os.path.abspath(before))[0], 0)
-        wait_for('n3 to serve', lambda: ctl.run('health', '--node', 'n3')[0] == 0)
-        code, out, talk = ctl.run('backup', 'create', 'part')
+        code, out, talk = ctl.run('backup', 'create', 'part', '--timeout', '5s')
         equal(code, 0)
-        contains(out.decode(), 'does not support backups')
+        contains(out.decode(), 'n3')
         contains(talk, 'every write acknowledged by a quorum')
         ctl.kill('n2')
         code, _, talk = ctl.run('backup', 'create', 'less', '--timeout', '2s')
@@ -194,11 +192,11 @@ def no_node_starts_on_a_backup(ctl):
 
 
 def main():
-    kvctl, kvd, before = sys.argv[1:]
-    alone = [two_of_three_nodes_are_enough_for_a_new_cluster_of_four, a_node_down_or_too_old_is_named_and_the_rest_is_told]
+    kvctl, kvd = sys.argv[1:]
+    alone = [two_of_three_nodes_are_enough_for_a_new_cluster_of_four, a_node_that_is_down_is_named_and_the_rest_is_told]
     shared = [the_names_of_backups_are_kept_apart, damage_is_found_on_the_node_and_in_a_copy, no_node_starts_on_a_backup]
     with Cluster(kvctl, kvd) as ctl:
-        return run_tests([*(with_cluster(test, ctl) for test in shared), *alone], kvctl, kvd, before)
+        return run_tests([*(with_cluster(test, ctl) for test in shared), *alone], kvctl, kvd)
 
 
 def with_cluster(test, ctl):

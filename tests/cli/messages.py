@@ -93,7 +93,7 @@ def a_refused_restore_does_not_advise_a_retry(kvctl, kvd):
     claim('run it again', 'not in', talk)
 
 
-def a_failed_condition_has_the_words_that_older_kvctl_looks_for(kvctl, kvd):
+def a_failed_condition_is_named(kvctl, kvd):
     with Cluster(kvctl, kvd, nodes=1) as ctl:
         contains(ctl.run('put', 'k', 'v', '--if-present')[2], 'absent')
         ctl.must('put', 'k', 'v', '--fence', '2')
@@ -104,5 +104,5 @@ if __name__ == '__main__':
     sys.exit(run_tests([cluster_init_accepts_commas, cluster_init_gives_the_name_that_kvctl_expects,
                         a_count_of_one_is_singular,
                         purged_is_no_duration_when_no_tombstone_waits, a_refused_restore_does_not_advise_a_retry,
-                        a_failed_condition_has_the_words_that_older_kvctl_looks_for],
+                        a_failed_condition_is_named],
                        *sys.argv[1:3]))

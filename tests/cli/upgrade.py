@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rolling upgrade as an operator sees it, by kvctl upgrade: with the nodes of the next release (tests/cluster/release_next.c).
 
-usage: upgrade.py KVCTL KVD KVD_NEXT KVD_FIRST
+usage: upgrade.py KVCTL KVD KVD_NEXT
 """
 
 import os
@@ -10,12 +10,12 @@ import sys
 
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
-NEXT, FIRST = map(os.path.abspath, sys.argv[3:5])
+NEXT = os.path.abspath(sys.argv[3])
 
 
-def start_next(ctl, node, kvd=NEXT):
-    if not os.path.exists(copy := ctl.path(os.path.basename(kvd))):  # installed with its kvd-script
-        shutil.copy(kvd, copy)
+def start_next(ctl, node):
+    if not os.path.exists(copy := ctl.path(os.path.basename(NEXT))):  # installed with its kvd-script
+        shutil.copy(NEXT, copy)
         shutil.copy(sys.argv[2] + '-script', ctl.base)
     code, _, talk = ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=copy)
     equal((code, talk if code else ''), (0, ''))
@@ -77,33 +77,10 @@ def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
-def settings_become_the_clusters_with_the_level_that_brought_them(newer):
-    """Below it each node goes by its own file."""
-    with Cluster(sys.argv[1], FIRST) as ctl:
-        def set_keep():
-            return ctl.run('config', 'set', 'deletes.keep', '5h')
-
-        def told():
-            return [(r['node'], r['value'], r['source']) for r in ctl.json('config', 'get', 'deletes.keep')]
-        code, _, talk = set_keep()
-        equal(code, 11)
-        contains(talk, 'kvctl upgrade finalize')
-        for node in 'n1', 'n2', 'n3':
-            ctl.kill(node)
-            start_next(ctl, node, newer.environment['KVD'])
-        wait_for_state(ctl, ('ready', 1, [11, 11, 11]))
-        equal((set_keep()[0], told()), (11, [('all', '4h', 'default')]))
-        ctl.must('upgrade', 'finalize')
-        wait_for('the map has it', lambda: told() == [('all', '4h', 'cluster')])
-        equal(set_keep()[0], 0)
-        wait_for('all have it', lambda: told() == [('all', '5h', 'cluster')])
-
-
 def main():
     with Cluster(sys.argv[1], sys.argv[2]) as ctl:
         return run_tests([nodes_of_two_releases_serve_and_nothing_new_is_used, a_node_may_go_back_before_the_end,
-                          the_end_is_said_by_an_operator_and_is_for_ever,
-                          settings_become_the_clusters_with_the_level_that_brought_them], ctl)
+                          the_end_is_said_by_an_operator_and_is_for_ever], ctl)
 
 
 if __name__ == '__main__':

@@ -56,7 +56,6 @@ struct fake_server {
 	int wake;
 	bool stop;
 	bool other;
-	uint32_t feature_level;
 	uint32_t node_count;
 	struct fake_node nodes[FAKE_NODES_MAX];
 	char endpoints[FAKE_NODES_MAX * 32];
@@ -106,7 +105,7 @@ static void append_map(struct fake_server *f, const struct msg *request, struct 
 		.rows = rows,
 		.config_epochs = config_epochs,
 		.voter_count = 1,
-		.feature_level = f->feature_level,
+		.feature_level = LEVEL_LOWEST,
 	};
 	for (uint32_t i = 0; i < f->node_count; i++) {
 		snprintf(names[i], sizeof names[i], "n%u", i + 1);
@@ -169,7 +168,7 @@ static void append_hello(struct fake_server *f, const struct fake_conn *c, const
 		reply.hello.cluster = (struct uuid){{0xc1, f->other}};
 	if (f->nodes[c->node].holds_logins)
 		reply.hello.auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
-	reply.hello.features = (UINT64_C(1) << f->feature_level) - 1;
+	reply.hello.features = (UINT64_C(1) << LEVEL_LOWEST) - 1;
 	KV_ASSERT(codec_encode(&reply, out) == KV_OK);
 }
 
@@ -679,13 +678,6 @@ void fake_become_other(struct fake_server *f)
 {
 	pthread_mutex_lock(&f->lock);
 	f->other = true;
-	pthread_mutex_unlock(&f->lock);
-}
-
-void fake_set_feature_level(struct fake_server *f, uint32_t level)
-{
-	pthread_mutex_lock(&f->lock);
-	f->feature_level = level;
 	pthread_mutex_unlock(&f->lock);
 }
 

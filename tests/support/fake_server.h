@@ -106,9 +106,6 @@ void fake_forget_connections(struct fake_server *f);
 /** Makes the nodes those of another cluster than other servers' are, named "other". */
 void fake_become_other(struct fake_server *f);
 
-/** The feature level that maps and new connections announce from now on. It changes nothing else. */
-void fake_set_feature_level(struct fake_server *f, uint32_t level);
-
 /** New connections to the node are asked for a password, and their logins get no reply. */
 void fake_hold_logins(struct fake_server *f, uint32_t node);
 

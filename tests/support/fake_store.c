@@ -228,6 +228,9 @@ void fake_store_serve(struct fake_store *s, const struct msg *request, struct ms
 	case OP_OUTCOME:
 		serve_outcome(s, m, result);
 		break;
+	case OP_TXN_OUTCOME: /* none commits here */
+		result->outcome = OUTCOME_NOT_APPLIED;
+		break;
 	case OP_GET:
 		result->status = pair ? KV_OK : KV_NOT_FOUND;
 		result->staleness_ms = 7;
@@ -296,7 +299,7 @@ static const struct pair *next_pair(const struct fake_store *s, const struct msg
 	return next;
 }
 
-/* Order and cursor are those of a real node. Like one of release 0.1.0, it ignores all_buckets. */
+/* Order and cursor are those of a real node. It lists one bucket. */
 void fake_store_scan(struct fake_store *s, const struct msg_request *m, uint32_t partitions,
 		     struct msg_result *result)
 {

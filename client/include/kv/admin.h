@@ -44,7 +44,7 @@ enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone
 
 /**
  * Stages and commits the removal of NODE in one atomic step. EPOCH is as for kv_changes_commit. KV_REFUSED: other
- * changes are staged, or too few nodes would remain. KV_UNSUPPORTED: the cluster is below feature level 6.
+ * changes are staged, or too few nodes would remain.
  */
 enum kv_status kv_node_drain(struct kv_client *client, uint16_t node, uint64_t epoch, unsigned timeout_ms,
 			     struct kv_error *err);
@@ -58,14 +58,13 @@ enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned ti
 /**
  * Stages a replication factor of 1, 3, 5 or 7. The present factor cancels a staged one. After the commit,
  * kv_cluster_info reports the new factor, and each partition has it once it has moved. KV_REFUSED: the cluster has
- * fewer nodes than that, staged ones included, has regions, or is below feature level 3.
+ * fewer nodes than that, staged ones included, or has regions.
  */
 enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replicas, unsigned timeout_ms,
 				       struct kv_error *err);
 
 /**
  * Stage a weight of 1 to 10000, or a zone ("" for none), for NODE. The present value cancels a staged one.
- * KV_REFUSED: the cluster is below feature level 3.
  */
 enum kv_status kv_node_set_weight(struct kv_client *client, uint16_t node, uint32_t weight, unsigned timeout_ms,
 				  struct kv_error *err);
@@ -148,7 +147,7 @@ void kv_regions_free(struct kv_regions *regions);
 
 /**
  * Makes all nodes of a cluster without regions its first region. This needs no commit, moves no data, and cannot be
- * undone. KV_REFUSED: the cluster has another region, or is below feature level 11.
+ * undone. KV_REFUSED: the cluster has another region.
  */
 enum kv_status kv_region_name(struct kv_client *client, const char *name, unsigned timeout_ms,
 			      struct kv_error *err);
@@ -198,7 +197,7 @@ void kv_plan_free(struct kv_plan *plan);
 
 /**
  * Describes what kv_node_drain would do, together with the running change, and changes nothing. Free *ret_plan with
- * kv_plan_free. KV_REFUSED: as for kv_node_drain. KV_UNSUPPORTED: the node that was asked is older than 0.5.0.
+ * kv_plan_free. KV_REFUSED: as for kv_node_drain.
  */
 enum kv_status kv_plan_drain(struct kv_client *client, uint16_t node, unsigned timeout_ms,
 			     struct kv_plan **ret_plan, struct kv_error *err);
@@ -283,8 +282,7 @@ enum kv_status kv_repair_get(struct kv_client *client, const char *target, uint3
 void kv_repair_free(struct kv_repair *repair);
 
 /**
- * Records in a node's audit log that the caller has rebuilt the damaged collection KEY. It needs the role monitor. Nodes up to 0.5.0
- * record nothing.
+ * Records in a node's audit log that the caller has rebuilt the damaged collection KEY. It needs the role monitor.
  */
 enum kv_status kv_repair_record(struct kv_client *client, uint32_t bucket, struct kv_slice key, unsigned timeout_ms,
 				struct kv_error *err);
@@ -349,8 +347,7 @@ struct kv_explanation {
 };
 
 /**
- * Reports the state of KEY on TARGET, without changing it. KV_NOT_READY: the node has just started. KV_UNSUPPORTED:
- * it runs an older release.
+ * Reports the state of KEY on TARGET, without changing it. KV_NOT_READY: the node has just started.
  */
 enum kv_status kv_explain(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
 			  unsigned timeout_ms, struct kv_explanation *ret_explanation, struct kv_error *err);
@@ -469,7 +466,6 @@ struct kv_backups {
  * finish. To create a backup, pass the same start time BEGAN_MS to every node.
  *
  * KV_REFUSED: the name is taken, or another operation is running. KV_NOT_FOUND: the backup does not exist.
- * KV_UNSUPPORTED: the node runs an older release.
  */
 enum kv_status kv_backup(struct kv_client *client, const char *target, enum kv_backup_work work, const char *name,
 			 uint64_t began_ms, unsigned timeout_ms, struct kv_backups **ret_backups,
@@ -530,7 +526,7 @@ struct kv_connection_filter {
 
 /**
  * Lists the connections to both client ports of TARGET that match FILTER, which may be NULL. It needs the role monitor. Free
- * *ret_connections with kv_connections_free. KV_INVALID: TARGET is NULL. KV_UNSUPPORTED: the node is older than 0.4.0.
+ * *ret_connections with kv_connections_free. KV_INVALID: TARGET is NULL.
  */
 enum kv_status kv_connections_get(struct kv_client *client, const char *target,
 				  const struct kv_connection_filter *filter, unsigned timeout_ms,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * What a continuous backup and a standby cluster are built from; `kvctl archive` is their user. The conventions of
- * <kv/client.h> apply. All calls block, need feature level 4, and return KV_UNSUPPORTED or KV_REFUSED below it. The role
+ * <kv/client.h> apply. All calls block. The role
  * backup allows all of them but kv_archive_end and those of a standby, which need admin.
  *
  * An archiver takes the lock, follows the changes of all buckets, and reads a base after each KV_CHANGE_RESYNC. It may
@@ -92,7 +92,7 @@ struct kv_change {
 	/* Changes that are opened with it miss nothing after this one, but may repeat earlier ones. Opaque, at most
 	 * 8192 bytes; absent in a base. */
 	struct kv_slice cursor;
-	/* Of a mark: the nodes whose eventual writes it may lack, like "n1, n4". "": none. NULL: the node is too old to say. */
+	/* Of a mark: the nodes whose eventual writes it may lack, like "n1, n4". "": none. */
 	const char *lacks;
 };
 
@@ -190,7 +190,7 @@ enum kv_status kv_user_import_rotation(struct kv_client *client, const char *nam
 
 /**
  * Records that the cluster is being filled from SOURCE, a name of the backup or mark, which kv_archive_info then returns.
- * KV_CONDITION_FAILED: the cluster is a standby, or its record is no longer PREVIOUS ("": none). Needs admin and feature level 5.
+ * KV_CONDITION_FAILED: the cluster is a standby, or its record is no longer PREVIOUS ("": none). Needs admin.
  */
 enum kv_status kv_restore_begin(struct kv_client *client, const char *previous, const char *source,
 				struct kv_error *err);
@@ -200,7 +200,7 @@ enum kv_status kv_restore_begin(struct kv_client *client, const char *previous, 
 /**
  * Makes the cluster a standby of SOURCE, a name for operators. Until kv_standby_end, it refuses writes of keys with
  * KV_REFUSED, except those of CLIENT. If it is a standby already, CLIENT takes over from the earlier writer.
- * From feature level 5, the same holds for changes of buckets, users and roles.
+ * The same holds for changes of buckets, users and roles.
  */
 enum kv_status kv_standby_begin(struct kv_client *client, const char *source, struct kv_error *err);
 

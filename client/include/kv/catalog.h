@@ -2,14 +2,14 @@
 /**
  * Named buckets, users and roles: the catalog API of libkvclient. The conventions of <kv/client.h> apply.
  *
- * The catalog is linearizable. A change needs feature level 3 and a quorum of the cluster's voters. When it returns
+ * The catalog is linearizable. A change needs a quorum of the cluster's voters. When it returns
  * KV_OK it is in force on every node that can be reached. TIMEOUT_MS 0 means 10 seconds. Every change can fail with:
  *
  *   KV_INVALID           a name or a policy is malformed
  *   KV_NOT_FOUND         there is no such bucket, user, role or grant
  *   KV_CONDITION_FAILED  the name or number is already taken
  *   KV_TOO_LARGE         a limit is reached, such as 1,000 buckets or 10,000 users
- *   KV_REFUSED           the upgrade is not finalized, or the change would remove the last admin
+ *   KV_REFUSED           the change would remove the last admin
  *   KV_UNAVAILABLE       no quorum; nothing was changed
  *
  * If the error has in_doubt set, the change may have been made. It is not sent again; use kv_catalog_get to find out.
@@ -30,7 +30,7 @@ extern "C" {
 /**
  * Defaults and limits of a bucket. 0 means "none" in every field.
  *
- * KV_LEVEL_AVAILABLE (feature level 7) also keeps Redis commands that read before they write working on the last node.
+ * KV_LEVEL_AVAILABLE also keeps Redis commands that read before they write working on the last node.
  * It sets acks to any, and strong_writes at creation; kv_bucket_set returns KV_REFUSED for a bucket without them.
  * Setting another level or other acks ends it. A listing reports it as eventual and any; see kv_bucket_is_available.
  */
@@ -48,8 +48,8 @@ struct kv_bucket_policy {
 	uint64_t retention_ms;
 	uint64_t retention_bytes;
 	uint32_t no_index; /* nonzero: keep no key index, so a scan visits all partitions; only at creation */
-	uint32_t padding;  /* ignored: programs built against 0.9.0 leave these bytes undefined */
-	/* For eventual reads that name none; needs feature level 11. The `size` of a listed policy ends before it,
+	uint32_t padding;  /* ignored */
+	/* For eventual reads that name none. The `size` of a listed policy ends before it,
 	 * because earlier programs copy that policy and pass it back. Read it with kv_bucket_replies. */
 	enum kv_replies replies;
 	uint32_t reserved; /* 0 */
@@ -150,7 +150,7 @@ enum kv_status kv_user_set_password(struct kv_client *client, const char *name, 
 
 /**
  * Sets the password, and keeps the present one valid for KEEP_OLD_MS (at most 30 days), with the logins that used it. A password that
- * was kept before ends at once. KV_UNSUPPORTED below feature level 4.
+ * was kept before ends at once.
  */
 enum kv_status kv_user_rotate_password(struct kv_client *client, const char *name, const char *password,
 				       uint64_t keep_old_ms, unsigned timeout_ms, struct kv_error *err);
@@ -208,7 +208,7 @@ struct kv_bucket {
 
 /**
  * True if BUCKET, from kv_catalog_get, has strong writes and some node has yet to confirm it. Until then transactions can only read
- * in it. Nodes of release 0.2.0 do not report this.
+ * in it.
  */
 bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket);
 

@@ -40,7 +40,7 @@
  *
  * Order: a client applies the writes of a key in the order of the calls, also asynchronous ones, batches and
  * transactions. Other keys and reads do not wait for them.
- *  - From feature level 9, strong writes are pipelined. Below it, each waits until the earlier ones have ended.
+ *  - Strong writes are pipelined.
  *  - Plain increments run together, so their sums and callbacks may come in any order. So may the callbacks of
  *    eventual writes.
  *  - A write that fails does not stop the next. If it is in doubt, it may still take effect after later ones. Where
@@ -305,17 +305,17 @@ enum kv_acks {
 	KV_ACKS_MAJORITY = 2,
 	KV_ACKS_ALL = 3,
 	/* A put or delete succeeds as long as the client reaches one node. If that node cannot apply the write, it
-	 * holds it on its disk and hands it over later; see kv_receipt.held. Needs feature level 6. */
+	 * holds it on its disk and hands it over later; see kv_receipt.held. */
 	KV_ACKS_ANY = 4,
 	/* A majority of the key's replicas in the client's region, or in every region. In a cluster without regions both
-	 * mean KV_ACKS_MAJORITY. They need feature level 11. */
+	 * mean KV_ACKS_MAJORITY. */
 	KV_ACKS_LOCAL = 5,
 	KV_ACKS_EACH = 6
 };
 
 /**
  * How many replicas an eventual read waits for. It returns the newest of their copies, so it sees every earlier write
- * whose acks overlap with them. More than one needs feature level 11, and returns KV_UNSUPPORTED below that.
+ * whose acks overlap with them.
  */
 enum kv_replies {
 	KV_REPLIES_DEFAULT = 0, /* the client's setting, or else the bucket's, or else one */
@@ -330,12 +330,12 @@ struct kv_session;
 
 /**
  * As the ttl_ms of a put or an update: the key never expires, even in a bucket with a default TTL. This is the longest
- * TTL. Below feature level 4 it counts as what it is, 4,459 years.
+ * TTL.
  */
 #define KV_TTL_NEVER (UINT64_C(1) << 47)
 
 /**
- * Options for one request. A node that does not support an option returns KV_UNSUPPORTED.
+ * Options for one request.
  *
  * The conditions (expected, expected_hash, if_absent, if_present) apply to kv_put, kv_cas, kv_del and their batch
  * forms. All given conditions must hold. Otherwise nothing changes, and the call returns KV_CONDITION_FAILED with
@@ -388,7 +388,7 @@ struct kv_options {
 	 * evaluates and holds such a write, and it merges later, as puts and deletes then do too. So each side of a
 	 * partition can win the same if_absent. It is sent once: after a lost reply it stays in doubt, and kv_outcome
 	 * cannot tell. Requests with `expected`, `expected_hash`, `fence`, `session` or `write` stay strong, as do
-	 * transactions and recipes. Needs feature level 8 and a bucket with strong writes. */
+	 * transactions and recipes. Needs a bucket with strong writes. */
 	uint64_t may_hold;
 	/* For eventual reads. With more than one, a read at another level returns KV_INVALID, also if that level is
 	 * a default. Writes and transactions ignore it. */
@@ -519,7 +519,7 @@ bool kv_item_number(const struct kv_item *item, int64_t *ret_number);
 
 /** Why a node refused a strong write of one key. Later releases may add reasons. */
 enum kv_refusal {
-	KV_REFUSAL_NONE = 0, /* it was not refused for a reason below, or the node gave none */
+	KV_REFUSAL_NONE = 0, /* it was not refused for a reason below */
 	KV_REFUSAL_UNKNOWN =
 		1, /* an earlier try was refused or cancelled; the reason and the version are unknown */
 	KV_REFUSAL_CONDITION = 2, /* the item has the present version, which is zero if the key is absent */
@@ -530,7 +530,7 @@ enum kv_refusal {
 	KV_REFUSAL_NOT_FINITE = 7
 };
 
-/** The reason for KV_CONDITION_FAILED. Nodes of release 0.2.0 give one only for kv_update. */
+/** The reason for KV_CONDITION_FAILED. */
 enum kv_refusal kv_item_refusal(const struct kv_item *item);
 
 /* ---- Blocking calls on one key ------------------------------------------------------------------------------- */
@@ -638,8 +638,8 @@ const char *kv_write_outcome_name(enum kv_write_outcome outcome);
  * KV_CONDITION_FAILED.
  *
  * The ID records the write's bucket, or that it was a transaction, and the call looks there. KV_INVALID: that bucket
- * has no name and a number above 1023, so the options must give it. An ID from kv_write_id_new or from a release
- * before 0.7.0 records neither. The call then looks in the given bucket, in bucket 0, in all named buckets that the
+ * has no name and a number above 1023, so the options must give it. An ID from kv_write_id_new
+ * records neither. The call then looks in the given bucket, in bucket 0, in all named buckets that the
  * user may access, and among transactions. Unless the given bucket has the write, that costs a strong write in each.
  * Always give the bucket of such a write if it has no name.
  *
@@ -804,7 +804,7 @@ struct kv_scan_options {
 	struct kv_slice cursor; /* kv_scan_cursor of a scan with the same prefix and order; absent: the start */
 	uint16_t node;          /* read only this node's data; KV_NODE_NONE: any replica */
 	bool raw;               /* include the replica's deleted, expired and weak copies */
-	uint8_t padding[5];     /* ignored: programs built against 0.1.0 leave these bytes undefined */
+	uint8_t padding[5];     /* ignored */
 	/* See kv_scan_open. Only an eventual scan can set node or raw.
 	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set. Otherwise it means
 	 * the bucket's level where the key index is used, and eventual where it is not. */
@@ -856,15 +856,14 @@ enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_optio
 
 /**
  * Returns the next entry, which is valid until the next call on this scan. KV_NOT_FOUND: the scan is complete.
- * After any other error, call again to resume. KV_UNSUPPORTED: all_buckets is set and the page needs a node of
- * release 0.1.0; a scan of one bucket can continue from the cursor.
+ * After any other error, call again to resume.
  */
 enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err);
 
 /** The bucket of the entry that kv_scan_next returned last. */
 uint32_t kv_scan_bucket(const struct kv_scan *scan);
 
-/** The highest fencing token used on that entry's key. 0: none, or the nodes run 0.1.0 and do not report it. */
+/** The highest fencing token used on that entry's key. 0: none. */
 uint64_t kv_scan_fence(const struct kv_scan *scan);
 
 /**
@@ -903,12 +902,11 @@ enum kv_ledger_cause {
 const char *kv_ledger_cause_name(enum kv_ledger_cause cause);
 
 struct kv_ledger_options {
-	uint32_t size;       /* sizeof(struct kv_ledger_options) */
-	uint32_t bucket;     /* 0: the default bucket */
-	uint32_t timeout_ms; /* per page; 0: the client's default */
-	struct kv_slice key; /* only entries for this key; absent: all keys */
-	uint32_t
-		all_buckets; /* nonzero: of every bucket, which needs a grant for all; older nodes list only `bucket` */
+	uint32_t size;          /* sizeof(struct kv_ledger_options) */
+	uint32_t bucket;        /* 0: the default bucket */
+	uint32_t timeout_ms;    /* per page; 0: the client's default */
+	struct kv_slice key;    /* only entries for this key; absent: all keys */
+	uint32_t all_buckets;   /* nonzero: of every bucket, which needs a grant for all */
 	struct kv_slice prefix; /* only keys that begin with it, which a grant may require; not with `key` */
 };
 
@@ -952,7 +950,7 @@ bool kv_ledger_is_loser(const struct kv_ledger *ledger, struct kv_version *ret_r
 
 /**
  * Removes the entry that kv_ledger_next has just returned, which needs a grant to read and write its key. It is safe to
- * repeat. KV_INVALID: there is no such entry. KV_UNSUPPORTED: a node is older than 0.7.0.
+ * repeat. KV_INVALID: there is no such entry.
  */
 enum kv_status kv_ledger_dismiss(struct kv_ledger *ledger, struct kv_error *err);
 

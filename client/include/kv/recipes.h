@@ -146,7 +146,7 @@ struct kv_rate_decision {
 /**
  * Asks for COST units, from 1 to the limit, in one request. KV_OK means that there is a decision, which may be a
  * refusal. In a fixed window refused units count too, so asking for more than remain uses it up. It uses the keys that
- * begin with KEY and ".kv-rate/". KV_UNSUPPORTED: the cluster is below feature level 3. With slices, also the errors
+ * begin with KEY and ".kv-rate/". With slices, also the errors
  * of kv_txn_commit.
  */
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,

@@ -26,12 +26,12 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-/* What every cluster takes. */
+/* The size of a small transaction. These are no limits. */
 #define KV_TXN_KEYS_MAX  100 /* distinct keys */
 #define KV_TXN_STEPS_MAX 1000
 #define KV_TXN_SIZE_MAX  (4u << 20) /* bytes of the keys and values of all steps */
 
-/* What a cluster takes from feature level 4. */
+/* The limits of a transaction. */
 #define KV_TXN_LARGE_KEYS_MAX  10000
 #define KV_TXN_LARGE_STEPS_MAX 20000
 #define KV_TXN_LARGE_SIZE_MAX  (16u << 20) /* 4 MiB of them may be keys */
@@ -95,8 +95,8 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
  *  - KV_CONDITION_FAILED. Nothing was written. kv_txn_failed returns the step, and kv_txn_result what it found.
  *
  * KV_CONFLICT: other transactions kept this one from finishing in time, and nothing was written. KV_REFUSED: a bucket
- * does not have strong writes. KV_INVALID, KV_TOO_LARGE: a step is invalid, or a limit is exceeded. KV_UNSUPPORTED: the
- * cluster is below feature level 3. KV_NOT_READY or KV_UNAVAILABLE may mean that a new bucket is not confirmed by every
+ * does not have strong writes. KV_INVALID, KV_TOO_LARGE: a step is invalid, or a limit is exceeded.
+ * KV_NOT_READY or KV_UNAVAILABLE may mean that a new bucket is not confirmed by every
  * node yet. If err->in_doubt, pass err->write to kv_txn_outcome.
  */
 enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *options, const struct kv_txn *txn,

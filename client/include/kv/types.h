@@ -60,7 +60,7 @@ enum kv_status kv_explain_typed(struct kv_client *client, const char *target, ui
 
 /**
  * These work like kv_put, kv_put_async and kv_txn_put, with the same options and conditions. KV_INVALID: VALUE is not a
- * collection of TYPE. KV_UNSUPPORTED: the cluster is below feature level 4.
+ * collection of TYPE.
  */
 enum kv_status kv_put_typed(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			    enum kv_type type, struct kv_slice value, struct kv_item *ret_item,
@@ -81,7 +81,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
 
 /**
  * Runs one of Redis's commands on collections, streams or bitmaps. WORDS are its name and its arguments, such as "HSET",
- * "user:7", "name" and "Ada". It needs feature level 5, and not "types". With KV_OK, the value of RET_ITEM is the reply, which
+ * "user:7", "name" and "Ada". It does not need "types". With KV_OK, the value of RET_ITEM is the reply, which
  * kv_reply_next reads. The caller releases the item. OPTIONS and RET_ITEM may be NULL.
  *
  *  - A read of one key takes the options of kv_get, with any level.

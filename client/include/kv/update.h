@@ -60,8 +60,8 @@ struct kv_update {
  * On KV_OK the item's value is the previous value (return_old; see kv_item_existed), the new size as text (APPEND, SPLICE)
  * or the sum as text (ADD, ADD_FLOAT). kv_item_number reads the integers.
  *
- * KV_CONDITION_FAILED: a condition failed, the value is not a number, or the sum is out of range. KV_UNSUPPORTED: the
- * cluster is below feature level 3. KV_IN_DOUBT with kv_item_is_lost: the update was applied, but its response was lost and
+ * KV_CONDITION_FAILED: a condition failed, the value is not a number, or the sum is out of range.
+ * KV_IN_DOUBT with kv_item_is_lost: the update was applied, but its response was lost and
  * the retry could not recover the value; see docs/internals/retries.md.
  */
 enum kv_status kv_update(struct kv_client *client, const struct kv_options *options, struct kv_slice key,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Watches: follow the changes of a key or a prefix, or wait for a newer version of one key. The conventions of
- * <kv/client.h> apply. All calls need feature level 3, and return KV_UNSUPPORTED below it. See docs/guide/watch.md.
+ * <kv/client.h> apply. See docs/guide/watch.md.
  *
  *     struct kv_watch_options options = KV_WATCH_OPTIONS_INIT;
  *     struct kv_watch *watch;

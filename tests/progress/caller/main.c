@@ -10,9 +10,6 @@
 #include "tests/progress/caller/bystanders.h"
 #include "tests/progress/caller/load.h"
 
-/* Scenarios without regions also run on the library of an earlier release. */
-#pragma weak kv_region_set_replicas
-
 enum {
 	MIX_MAX = 64,
 	WARM_UP_GETS = 24,

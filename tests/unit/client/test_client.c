@@ -7,7 +7,6 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "base/feature.h"
 #include "client/link/congestion.h"
 #include "client/model/options.h"
 #include "tests/support/bed.h"
@@ -462,7 +461,6 @@ static void strong_gets_with_a_short_timeout_spend_none_of_it_on_a_shared_reques
 	options.timeout_ms = 900;
 
 	struct bed b = {.f = fake_start(1)};
-	fake_set_feature_level(b.f, FEATURE_READ_APART);
 	b.client = bed_open_client(fake_endpoints(b.f), "20000");
 	assert_int_equal(kv_get(b.client, NULL, keys[0], NULL, NULL), KV_NOT_FOUND);
 

@@ -4,7 +4,6 @@
 #include <kv/admin.h>
 
 #include "base/buf.h"
-#include "base/feature.h"
 #include "proto/keyhash.h"
 #include "tests/support/fake_server.h"
 
@@ -97,27 +96,6 @@ static void a_scan_of_one_node_asks_that_node_and_only_for_its_partitions(void *
 	fake_stop(f);
 }
 
-static void a_session_scan_of_older_nodes_needs_the_index(void **state)
-{
-	struct fake_server *f = fake_start(1);
-	fake_set_feature_level(f, FEATURE_REPLIES - 1);
-	struct kv_client *client = open_client(f);
-	fake_script(f, 0, (struct fake_step){.action = FAKE_STATUS, .status = KV_UNSUPPORTED, .count = 1});
-
-	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
-	o.level = KV_LEVEL_SESSION;
-	o.order = KV_SCAN_ASCENDING;
-	struct kv_scan *scan;
-	struct kv_entry entry;
-	assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_OK);
-	assert_int_equal(kv_scan_next(scan, &entry, NULL), KV_UNSUPPORTED);
-	assert_int_equal(fake_request_count(f), 1);
-
-	kv_scan_close(scan);
-	kv_close(client, 0);
-	fake_stop(f);
-}
-
 static void a_scan_of_one_node_fails_when_it_is_gone(void **state)
 {
 	struct fake_server *f = fake_start(3);
@@ -161,85 +139,6 @@ static void a_scan_goes_on_from_its_cursor(void **state)
 	kv_scan_close(scan);
 	o.cursor = kv_slice_str("x");
 	assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_INVALID);
-	kv_close(client, 0);
-	fake_stop(f);
-}
-
-static struct kv_scan *open_strong_scan(struct kv_client *client)
-{
-	struct kv_scan *scan;
-	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
-	o.level = KV_LEVEL_STRONG;
-	assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_OK);
-	return scan;
-}
-
-static void a_strong_scan_needs_a_quorum(void **state)
-{
-	struct fake_server *f = fake_start(3);
-	struct kv_client *client = open_client(f);
-	struct kv_entry entry;
-	fill(client, 101);
-	fake_kill(f, 0);
-	struct kv_scan *scan = open_strong_scan(client);
-	assert_int_equal(count_rest(scan), 101);
-	kv_scan_close(scan);
-	scan = open_strong_scan(client);
-	fake_kill(f, 1);
-	assert_int_equal(kv_scan_next(scan, &entry, NULL), KV_UNAVAILABLE);
-	kv_scan_close(scan);
-	kv_close(client, 0);
-	fake_stop(f);
-}
-
-/* Two nodes, one replica. The scan's map names the other node for every partition than the cluster's does. */
-static void a_strong_scan_does_not_count_a_former_replica(void **state)
-{
-	struct fake_server *f = fake_start(2);
-	struct kv_client *client = open_client(f);
-	fill(client, 40);
-	struct kv_scan *scan = open_strong_scan(client);
-	fake_change_map(f);
-	assert_int_equal(count_rest(scan), 40);
-	struct fake_request last = fake_request(f, fake_request_count(f) - 1);
-	assert_int_equal(last.partition, FAKE_PARTITIONS - 1);
-	assert_int_equal(last.node, (last.partition + 1) % 2);
-	kv_scan_close(scan);
-	kv_close(client, 0);
-	fake_stop(f);
-}
-
-static void a_strong_scan_of_a_moving_partition_needs_its_new_replicas_too(void **state)
-{
-	struct fake_server *f = fake_start(2);
-	struct kv_entry entry;
-	fake_move(f); /* partition 0, from node 0 to node 1 */
-	fake_kill(f, 1);
-	struct kv_client *client = open_client(f);
-	struct kv_scan *scan = open_strong_scan(client);
-	struct kv_error err;
-	assert_int_equal(kv_scan_next(scan, &entry, &err), KV_UNAVAILABLE);
-	assert_non_null(strstr(err.message, "partition 0:"));
-	kv_scan_close(scan);
-	kv_close(client, 0);
-	fake_stop(f);
-}
-
-static void a_scan_of_all_buckets_fails_on_nodes_that_ignore_that(void **state)
-{
-	struct fake_server *f = fake_start(3);
-	struct kv_client *client = open_client(f);
-	const enum kv_level levels[] = {KV_LEVEL_EVENTUAL, KV_LEVEL_STRONG};
-	for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
-		struct kv_scan *scan;
-		struct kv_entry entry;
-		struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
-		o.level = levels[i];
-		o.all_buckets = 1;
-		assert_int_equal(kv_scan_open(client, &o, &scan, NULL), KV_OK);
-		assert_int_equal(kv_scan_next(scan, &entry, NULL), KV_UNSUPPORTED);
-		kv_scan_close(scan);
-	}
 	kv_close(client, 0);
 	fake_stop(f);
 }
@@ -471,13 +370,8 @@ int main(void)
 		cmocka_unit_test(without_a_route_to_any_of_many_nodes_a_request_ends),
 		cmocka_unit_test(a_scan_sees_every_key_once),
 		cmocka_unit_test(a_scan_of_one_node_asks_that_node_and_only_for_its_partitions),
-		cmocka_unit_test(a_session_scan_of_older_nodes_needs_the_index),
 		cmocka_unit_test(a_scan_of_one_node_fails_when_it_is_gone),
 		cmocka_unit_test(a_scan_goes_on_from_its_cursor),
-		cmocka_unit_test(a_strong_scan_needs_a_quorum),
-		cmocka_unit_test(a_strong_scan_does_not_count_a_former_replica),
-		cmocka_unit_test(a_strong_scan_of_a_moving_partition_needs_its_new_replicas_too),
-		cmocka_unit_test(a_scan_of_all_buckets_fails_on_nodes_that_ignore_that),
 		cmocka_unit_test(scan_options_of_the_first_release_may_have_any_padding),
 		cmocka_unit_test(the_map_tells_nodes_and_places),
 		cmocka_unit_test(a_partition_that_moves_tells_both_its_rows),

@@ -2,7 +2,6 @@
 #include "tests/support/test.h"
 
 #include "base/clock.h"
-#include "base/feature.h"
 #include "tests/support/bed.h"
 
 static struct kv_ledger *open_ledger(struct bed *b, const char *key)
@@ -91,7 +90,6 @@ static void a_node_that_cannot_be_asked_is_told_once_and_left_out(void **state)
 static void the_quorums_of_other_nodes_give_a_silent_one_no_more_time(void **state)
 {
 	struct bed b = {.f = fake_start(3)};
-	fake_set_feature_level(b.f, FEATURE_PROMPT_RETRIES);
 	b.client = bed_open_client(fake_endpoints(b.f), /* timeout_ms= */ NULL);
 
 	struct kv_ledger *ledger = open_ledger(&b, NULL);

@@ -9,7 +9,6 @@
 #include <pthread.h>
 
 #include "base/bytes.h"
-#include "base/feature.h"
 #include "proto/keyhash.h"
 #include "tests/support/bed.h"
 
@@ -529,7 +528,7 @@ static void every_update_has_a_form_that_does_not_wait(void **state)
 
 /* ---- Retries and the policy of the bucket ---- */
 
-/** As release 0.2.0 makes them. */
+/** It records no level. */
 static const struct kv_write_id unlabelled = {.t0 = 1, .client = 7, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | 1};
 
 static struct fake_request last_request(struct bed *b) { return fake_request(b->f, fake_request_count(b->f) - 1); }
@@ -686,7 +685,6 @@ static bool is_pipelined(const char *line)
 {
 	struct bed b = {.f = fake_start(1)};
 	struct kv_cluster_info info;
-	fake_set_feature_level(b.f, FEATURE_CHAINS);
 	b.client = bed_open_client(fake_endpoints(b.f), "20000");
 	assert_int_equal(kv_cluster_info(b.client, &info, NULL), KV_OK);
 

@@ -11,7 +11,6 @@
 #include <kv/watch.h>
 #include <time.h>
 
-#include "base/feature.h"
 #include "client/api/call.h"
 #include "tests/support/fake_server.h"
 
@@ -223,8 +222,6 @@ static bool run_trial(uint64_t seed)
 	fake_become_other(t.other);
 	t.nodes = FAKE_NODES_MAX - below(&t, 3);
 	t.own = fake_start_empty(t.nodes);
-	if (below(&t, 4) > 0)
-		fake_set_feature_level(t.own, FEATURE_CHAINS);
 	open_client(&t);
 	take_steps(&t);
 	bool closes_early = below(&t, 4) == 0;
@@ -301,7 +298,6 @@ static void a_chained_write_gets_no_further_try_from_a_later_deadline(void **sta
 {
 	enum { COUNT = 2, FIRST_WRITE_MS = 500, STEP_MS = 10 };
 	struct trial t = {.own = fake_start(3), .base = event_base_new()};
-	fake_set_feature_level(t.own, FEATURE_CHAINS);
 	struct kv_config *config = kv_config_new();
 	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(t.own), NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "retry_attempts", "1", NULL), KV_OK);
