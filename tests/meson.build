@@ -38,6 +38,7 @@ subdir('disks')
 subdir('keyspace')
 subdir('operations')
 subdir('redis')
+subdir('stored')
 system_python = find_program('/usr/bin/python3')
 foreach name, t : python_tests
   test(name, system_python, args: t['args'], suite: [t.get('suite', 'cli'), suites_in_ci.get(name, [])], protocol: 'tap',
