@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The present libkvclient has the binary interface of each released one.
+"""The present libkvclient has the binary interface of the last release.
 
 abidiff calls only a removed symbol incompatible, so every change it reports fails here, except added functions and
 members appended to the structs named below.
@@ -120,10 +120,11 @@ def stub_library(release, folder, before='', after=''):
     return stub
 
 
-@builds.before_catalog  # the changes are edits of that release's header
 def these_checks_notice_a_break_and_allow_growth(old, _):
-    changes = [('bool raw;  ', 'bool raw; uint64_t more;', None),
-               ('bool raw;  ', 'bool raw; bool more;', 'kv_scan_options.more lies in what was padding'),
+    last = 'enum kv_replies replies;\n\tuint32_t reserved; /* 0 */\n};\n\n#define KV_SCAN_OPTIONS_INIT'
+    changes = [(last, last.replace('};', 'uint64_t more; };'), None),
+               ('uint8_t padding[5];  ', 'uint8_t padding[4]; bool more;',
+                'kv_scan_options.more lies in what was padding'),
                ('bool strong;  ', 'bool strong; uint64_t more;', 'kv_entry has changed its size'),
                ('uint16_t partition;\n\tbool tombstone', 'int8_t partition[2];\n\tbool tombstone', 'kv_entry'),
                ('KV_ROW_MAX 14', 'KV_ROW_MAX 15', 'KV_ROW_MAX has changed'),

@@ -9,7 +9,7 @@ from builds import PATIENCE
 from helpers.cluster import equal, wait_for
 
 ACCOUNTS = [f'bank/account{i}' for i in range(12)]
-BALANCE, NOT_ALLOWED = 1000, 9
+BALANCE = 1000
 IN_BANK = '--bucket', 'bank', '--timeout', '30s'
 
 
@@ -64,21 +64,13 @@ def audit(ctl):
     return state
 
 
-def assert_guarded(ctl):
-    """Logins are required, and the teller has the accounts and nothing else."""
-    equal(ctl.run('get', ACCOUNTS[0], *IN_BANK, KVCTL_USER='', KVCTL_PASSWORD_FILE='')[0], NOT_ALLOWED)
-    equal([ctl.run('get', key, *IN_BANK, **login(ctl, 'teller'))[0] for key in (ACCOUNTS[0], 'other')],
-          [0, NOT_ALLOWED])
-
-
 class Watcher:
-    """A running kvctl watch of the bank, from CURSOR or the present state. It must never lose its history."""
+    """A running kvctl watch of the bank, from the present state. It must never lose its history."""
 
-    def __init__(self, ctl, name, kvctl, cursor=None):
+    def __init__(self, ctl, name, kvctl):
         self.path = ctl.path(name + '.events')
         with open(self.path, 'wb') as events:
-            self.process = subprocess.Popen([kvctl, 'watch', 'bank/', *IN_BANK, '-o', 'jsonl',
-                                             *(['--cursor', cursor] if cursor else ['--initial'])],
+            self.process = subprocess.Popen([kvctl, 'watch', 'bank/', *IN_BANK, '-o', 'jsonl', '--initial'],
                                             env=ctl.environment, stdin=subprocess.DEVNULL, stdout=events)
 
     def __enter__(self):

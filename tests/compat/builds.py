@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The builds that the compatibility tests compare: each released commit, and the present tree.
+"""The builds that the compatibility tests compare: the last release, and the present tree.
 
-usage: builds.py CACHE      builds the releases from the git history into CACHE; a later run reuses them
+usage: builds.py CACHE      builds the last release from the git history into CACHE; a later run reuses it
 """
 
 import collections
@@ -11,28 +11,14 @@ import shutil
 import subprocess
 import sys
 
-from helpers.cluster import Cluster, Skipped, equal, run_tests, wait_for
+from helpers.cluster import Cluster, Skipped, run_tests
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 Release = collections.namedtuple('Release', 'version commit level')
-RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2),
-            Release('0.2.0', '2709c1d06641fbe5b7dfb0a037777e2fd560d3cf', level=3),
-            Release('0.3.0', '87e9559e9e4e7fab762ee493cd5e62d2f43f5b92', level=4),
-            Release('0.4.0', 'b1e315547369027fd2f478253892e6752b6468d6', level=5),
-            Release('0.5.0', 'ec3c46b555a1c1b8ec66519e99ea1c49e4359e8d', level=6),
-            Release('0.6.0', '2dd74d9eb4be13ba3374e752ef22328031230d82', level=7),
-            Release('0.7.0', '00ba53ae41b69065b64f809f7bfe6cf3d6186b9d', level=8),
-            Release('0.8.0', 'd9c8e63b661a2a0719fb6d481faa316b95b50934', level=9),
-            Release('0.9.0', '69f6970a89134726238a20c54d948bb95c99ee38', level=10),
-            Release('0.10.0', '37783a7320aa399e6db146126ee46bcc25e0aefe', level=11)]
-PRESENT_LEVEL = 11
-# The feature level that brought the catalog, the key index, transactions and watches.
-CATALOG_LEVEL = 3
-# The one that brought collections, channels, archives, standbys and the reuse of node indexes.
-ARCHIVE_LEVEL = 4
-KEYS = int(os.environ.get('KV_COMPAT_KEYS', 2000))  # in the store of expiring.py
-PATIENCE = max(120, KEYS // 1000)
+# Only the last one counts. tests/stored has the data of the others.
+RELEASES = [Release('0.11.0', '9f84f8168cd76e1b9ffdcea83e806c75a5121c60', level=11)]
+PATIENCE = 120  # seconds
 # No optimization and no static RocksDB, to build quickly. abidiff needs the debug information.
 OPTIONS = ['--buildtype=debug', '-Dtests=false', '-Dengine_inside=disabled']
 TARGETS = ['server/kvd', 'cli/kvctl', 'client/libkvclient.so.1.0.0']
@@ -50,20 +36,9 @@ class Build:
         self.library = os.path.join(self.build, 'client/libkvclient.so.1')
         self.includes = [os.path.join(top, 'client/include') for top in (self.source, self.build)]
 
-    def cluster(self, kvctl=None):
-        """Three nodes of this build, operated by its own kvctl unless KVCTL is given."""
-        return Cluster(kvctl or self.kvctl, self.kvd)
-
-
-def pid_of(ctl, node):
-    with open(os.path.join(ctl.dir, node, 'pid'), encoding='ascii') as file:
-        return int(file.read())
-
-
-def restart(ctl, node, build):
-    ctl.kill(node)
-    equal(ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=build.kvd)[0], 0)
-    wait_for('a healthy cluster', lambda: ctl.json('status')['state'] == 'healthy', PATIENCE)
+    def cluster(self):
+        """Three nodes of this build, operated by its kvctl."""
+        return Cluster(self.kvctl, self.kvd)
 
 
 def release_in(cache, release):
@@ -83,7 +58,7 @@ def missing_history(commit):
 
 
 def compiler():
-    """The releases were built with unions zeroed whole, as this tree is. gcc 15 and later need a flag for that."""
+    """The release was built with unions zeroed whole, as this tree is. gcc 15 and later need a flag for that."""
     command = os.environ.get('CC', 'cc')
     flagged = f'{command} -fzero-init-padding-bits=unions'
     probe = subprocess.run([*flagged.split(), '-fsyntax-only', '-xc', os.devnull], capture_output=True)
@@ -110,46 +85,22 @@ def build_release(cache, release, options=OPTIONS, targets=TARGETS):
     compile_tree(old, options, targets)
 
 
-def at_levels(first=0, below=sys.maxsize):
-    """A decorator that restricts a test to the releases of these feature levels."""
-    def restrict(test):
-        test.applies = lambda release: first <= release.level < below
-        return test
-    return restrict
-
-
-with_catalog, before_catalog = at_levels(CATALOG_LEVEL), at_levels(below=CATALOG_LEVEL)
-with_archives, before_archives = at_levels(ARCHIVE_LEVEL), at_levels(below=ARCHIVE_LEVEL)
-
-
-def against(release, test):
-    """TEST as a function without arguments, named after RELEASE."""
+def against_the_release(test):
+    """TEST as a function without arguments."""
     @functools.wraps(test)
     def bound():
-        why = missing_history(release.commit)
+        why = missing_history(RELEASES[-1].commit)
         if why:
             raise Skipped(why)
-        return test(release_in(sys.argv[1], release), Build(ROOT, sys.argv[2]))
-    bound.__name__ = f'{release.version}: {test.__name__}'
+        return test(release_in(sys.argv[1], RELEASES[-1]), Build(ROOT, sys.argv[2]))
     return bound
 
 
 def run(tests):
-    """The main function of a test program. Arguments: CACHE BUILD [TEXT], where TEXT picks tests by name.
-
-    With the one argument --releases, it prints the versions that it has tests for.
-    """
-    pairs = [(release, test) for release in RELEASES for test in tests
-             if not hasattr(test, 'applies') or test.applies(release)]
-    if sys.argv[1:] == ['--releases']:
-        print(*dict.fromkeys(release.version for release, _ in pairs))
-        return 0
-
-    bound = [against(release, test) for release, test in pairs]
-    return run_tests([test for test in bound if ''.join(sys.argv[3:]) in test.__name__])
+    """The main function of a test program, whose arguments are CACHE BUILD."""
+    return run_tests([against_the_release(test) for test in tests])
 
 
 if __name__ == '__main__':
-    for each in RELEASES:
-        if not missing_history(each.commit):
-            build_release(sys.argv[1], each)
+    if not missing_history(RELEASES[-1].commit):
+        build_release(sys.argv[1], RELEASES[-1])

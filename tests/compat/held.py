@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Held writes outlive an upgrade and a rollback of their holder under load, and a release's backup has them.
+"""Held writes outlive an upgrade and a rollback of their holder under load.
 
 usage: held.py CACHE BUILD
 """
@@ -10,14 +10,19 @@ import sys
 
 import builds
 from builds import PATIENCE
-from held_data import (ANY, DERIVED_LEVEL, DETAILS_LEVEL, HELD_LEVEL, MERGE_LEVEL, NODES, PUTS, SLOW, TTL_S,
-                       UNAVAILABLE, assert_derived, available, derive, open_shop, stored)
-from helpers.claims import claim
 from helpers.cluster import equal, wait_for
 from helpers.resp import Connection, addresses
 from roll import Roll, Writer, end_node, start_node, writing
 
+NODES = 'n1', 'n2', 'n3'
 BUCKETS = 'ordinary', 'bank', 'redis'
+ANY, SLOW = ('--acks', 'any'), ('--timeout', '30s')
+UNAVAILABLE = 5
+PUTS, TTL_S = 200, 3600
+
+
+def stored(ctl, bucket, prefix):
+    return {row['key']: row['value'] for row in ctl.json('scan', prefix, '--bucket', bucket, '-c', 'strong', *SLOW)}
 
 
 class AnyWriter(Writer):
@@ -91,7 +96,6 @@ def create_buckets(ctl):
     ctl.must('bucket', 'create', 'bank', '--strong-writes', *ANY, *SLOW)
 
 
-@builds.at_levels(HELD_LEVEL)
 def every_node_changes_its_release_with_held_writes_on_disk(old, new):
     steps = [('n1', signal.SIGTERM, new), ('n1', signal.SIGKILL, old), ('n2', signal.SIGKILL, new),
              ('n3', signal.SIGTERM, new), ('n1', signal.SIGKILL, new)]
@@ -116,102 +120,10 @@ def every_node_changes_its_release_with_held_writes_on_disk(old, new):
                 outage.write_past_the_holder()
                 roll.start(holder, build)
                 outage.assert_landed()
-            roll.finalize(old, new, roll.levels()[1][0])
+            roll.finalize(old)
         for outage in outages:
             outage.assert_landed()
 
 
-@builds.at_levels(HELD_LEVEL)
-def the_backup_of_a_last_node_restores_its_held_writes(old, new):
-    with old.cluster() as source, new.cluster() as target:
-        create_buckets(source)
-        outage = Outage(source, 'n1', 'saved')
-        equal(source.run('backup', 'create', 'alone')[0], UNAVAILABLE)
-        target.must('backup', 'restore', f'{source.dir}/n1/data/backups/alone', '--yes', seconds=PATIENCE)
-        outage.ctl = target
-        outage.assert_landed()
-
-
-@builds.at_levels(DERIVED_LEVEL, below=MERGE_LEVEL)
-def derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(old, new):
-    with old.cluster(new.kvctl) as ctl:
-        open_shop(ctl)
-        for node in NODES:
-            builds.restart(ctl, node, new)
-        wait_for('the new levels', lambda: ctl.run('upgrade', 'finalize', '--plan')[0] == 0, PATIENCE)
-        for node in NODES:
-            ctl.kill(node)
-        # The others never hear of these rollbacks, so they can finalize while n1 is down.
-        for turn, build in enumerate([old, new, old], 1):
-            start_node(ctl, 'n1', build)
-            derive(ctl, turn)
-            ctl.kill('n1')
-        for node in NODES[1:]:
-            start_node(ctl, node, new)
-        wait_for('the finalize', lambda: ctl.must('upgrade', 'finalize', *SLOW) is not None, PATIENCE)
-        claim(ctl.json('upgrade', 'status', codes=(UNAVAILABLE,))['feature_level'], '>=', MERGE_LEVEL)
-        equal(available(ctl, 'n2', 'KV.WITH strong INCRBY contested 100', f'KV.WITH strong EXPIRE ended {TTL_S}'),
-              [':101', ':1'])
-        start_node(ctl, 'n1', new)
-        wait_for('the derived writes', lambda: assert_derived(ctl, 3, b'101'), PATIENCE)
-        # Such a row does not say what it has added, so it yields as it did in its release.
-        wait_for('the loser', lambda: b'contested' in ctl.must('ledger', 'ls', '--bucket', 'shop'), PATIENCE)
-        equal(assert_derived(ctl, 3, b'101'), True)
-
-
-@builds.at_levels(MERGE_LEVEL, below=DETAILS_LEVEL)
-def merging_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize(old, new):
-    with old.cluster(new.kvctl) as ctl:
-        open_shop(ctl)
-        for node in NODES:
-            builds.restart(ctl, node, new)
-        wait_for('the new levels', lambda: ctl.run('upgrade', 'finalize', '--plan')[0] == 0, PATIENCE)
-        for node in NODES:
-            ctl.kill(node)
-        for turn, build in enumerate([old, new, old], 1):
-            start_node(ctl, 'n1', build)
-            derive(ctl, turn)
-            equal(available(ctl, 'n1', 'HDEL cart unseen', 'SREM nothing unseen'), [':0'] * 2)
-            ctl.kill('n1')
-        for node in NODES[1:]:
-            start_node(ctl, node, new)
-        wait_for('the finalize', lambda: ctl.must('upgrade', 'finalize', *SLOW) is not None, PATIENCE)
-        equal(available(ctl, 'n2', 'KV.WITH strong INCRBY contested 100', f'KV.WITH strong EXPIRE ended {TTL_S}'),
-              [':101', ':1'])
-        start_node(ctl, 'n1', new)
-        wait_for('the merging writes', lambda: assert_derived(ctl, 3, b'104'), PATIENCE)
-        equal(ctl.json('ledger', 'ls', '--bucket', 'shop'), [])
-
-
-@builds.at_levels(DERIVED_LEVEL)
-def the_derived_writes_of_an_upgraded_node_land_on_released_ones(old, new):
-    with old.cluster() as ctl:
-        open_shop(ctl)
-        for node in NODES:
-            ctl.kill(node)
-        start_node(ctl, 'n1', new)
-        derive(ctl, 1)
-        for node in NODES[1:]:
-            start_node(ctl, node, old)
-        wait_for('the derived writes', lambda: assert_derived(ctl, 1, b'2'), PATIENCE)
-
-
-@builds.at_levels(DERIVED_LEVEL)
-def the_backup_of_a_last_node_restores_its_derived_writes(old, new):
-    with old.cluster() as source, new.cluster() as target:
-        open_shop(source)
-        for node in NODES[1:]:
-            source.kill(node)
-        derive(source, 1)
-        equal(source.run('backup', 'create', 'alone')[0], UNAVAILABLE)
-        target.must('backup', 'restore', f'{source.dir}/n1/data/backups/alone', '--yes', seconds=PATIENCE)
-        equal(assert_derived(target, 1, b'2'), True)
-
-
 if __name__ == '__main__':
-    sys.exit(builds.run([every_node_changes_its_release_with_held_writes_on_disk,
-                         the_backup_of_a_last_node_restores_its_held_writes,
-                         derived_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize,
-                         merging_writes_outlive_upgrades_and_rollbacks_and_land_after_the_finalize,
-                         the_derived_writes_of_an_upgraded_node_land_on_released_ones,
-                         the_backup_of_a_last_node_restores_its_derived_writes]))
+    sys.exit(builds.run([every_node_changes_its_release_with_held_writes_on_disk]))

@@ -11,9 +11,9 @@ import os
 import select
 import signal
 
-from builds import PATIENCE, pid_of
+from builds import PATIENCE
 from helpers.claims import claim
-from helpers.cluster import contains, equal, wait_for
+from helpers.cluster import equal, wait_for
 
 LEVELS = ['-c', 'strong'], ['--acks', 'majority'], ['--acks', '1']
 ROUNDS_PER_STEP = 6
@@ -67,6 +67,11 @@ class Writer:
         claim(max(len(self.sums), self.sums[-1]), '<=', total, '<=', len(self.sums) + self.doubts)
 
 
+def pid_of(ctl, node):
+    with open(os.path.join(ctl.dir, node, 'pid'), encoding='ascii') as file:
+        return int(file.read())
+
+
 def runs(pid):
     """True until its last thread has exited. /proc/PID/exe is gone earlier, while the store is still locked."""
     try:
@@ -114,7 +119,7 @@ class Roll:
 
     def __init__(self, ctl, writers):
         self.ctl, self.writers = ctl, writers
-        self.buckets = None  # those that were created along the way; None: the release has no catalog
+        self.buckets = None  # those that were created along the way; None: create none
 
     def let_them_write(self):
         goals = [writer.rounds + ROUNDS_PER_STEP for writer in self.writers]
@@ -159,21 +164,23 @@ class Roll:
         self.let_them_write()
         self.restart('n1', signal.SIGTERM, new)
         self.verify()
-        self.restart('n1', signal.SIGKILL, old)  # the way back is open until the upgrade is finalized
         self.restart('n2', signal.SIGKILL, new)
         self.restart('n3', signal.SIGTERM, new)
-        self.verify()
-        self.restart('n1', signal.SIGTERM, new)
 
-    def finalize(self, old, new, level):
+        # The way back is open until the upgrade is finalized.
+        self.restart('n1', signal.SIGKILL, old)
+        self.restart('n2', signal.SIGTERM, old)
+        self.verify()
+        self.restart('n3', signal.SIGKILL, old)
+
+        for node in 'n1', 'n2', 'n3':
+            self.restart(node, signal.SIGTERM, new)
+
+    def finalize(self, old):
+        """Returns the new level. Until now, the cluster has stayed at that of the release."""
+        level = self.levels()[1][0]
         wait_for('all nodes to offer the level', lambda: self.levels() == (old.level, [level] * 3), PATIENCE)
         self.ctl.must('upgrade', 'finalize', '--timeout', '30s')
         wait_for('the new level', lambda: self.levels() == (level, [level] * 3), PATIENCE)
         self.let_them_write()
-        if level > old.level:
-            self.verify()
-            self.stop('n2', signal.SIGTERM)
-            code, _, talk = self.ctl.run('dev', 'start', 'n2', '--dir', self.ctl.dir, KVD=old.kvd)
-            claim(code, '!=', 0)
-            contains(talk, f'feature level {level}')
-            self.start('n2', new)
+        return level

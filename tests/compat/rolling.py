@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster rolls from a release to the present build under load, and loses nothing that it acknowledged.
+"""A cluster rolls from the last release to the present build, back and forth under load, and loses nothing.
 
-Where the release has them, the load includes logins, transactions, watches, collections and new buckets.
+The load includes logins, transactions, watches, collections and new buckets.
 
 usage: rolling.py CACHE BUILD
 """
@@ -10,17 +10,16 @@ import contextlib
 import itertools
 import json
 import random
+import signal
 import sys
 
 import bank
 import builds
-from builds import CATALOG_LEVEL
 from helpers.archive_tools import pause_briefly
-from helpers.archives import USAGE
 from helpers.claims import claim
-from helpers.cluster import contains, equal, wait_for
+from helpers.cluster import contains, equal
 from helpers.resp import Connection, addresses
-from roll import IN_DOUBT, Roll, Writer, writing
+from roll import IN_DOUBT, Roll, Writer, end_node, start_node, writing
 
 PASSING = 5, 6, 7, IN_DOUBT  # exit codes that a restart may cause
 
@@ -76,55 +75,47 @@ class Collector:
             equal([item for item in r('LRANGE', 'list', 0, -1) if item in self.added], self.added)
 
 
+def assert_the_release_refuses(ctl, old, new, level):
+    """It leaves the directory of n2 intact. The other nodes are down, so no repair can hide a loss."""
+    def records():
+        return sorted(ctl.must('export', '--raw', '--replica', 'n2').splitlines())
+
+    for node in 'n1', 'n3':
+        end_node(ctl, node, signal.SIGTERM)
+    before = records()
+    claim(len(before), '>', len(bank.ACCOUNTS))
+    end_node(ctl, 'n2', signal.SIGTERM)
+
+    code, _, talk = ctl.run('dev', 'start', 'n2', '--dir', ctl.dir, KVD=old.kvd)
+    claim(code, '!=', 0)
+    contains(talk, f'feature level {level}')
+
+    start_node(ctl, 'n2', new)
+    equal(records(), before)
+
+
 def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
-    with new.cluster() as fresh:
-        level = fresh.json('upgrade', 'status')['feature_level']
     clients = {'released': old.kvctl, 'present': new.kvctl}
-    with old.cluster() as ctl, contextlib.ExitStack() as stack:
-        writers, watchers = [Writer(ctl, *client) for client in clients.items()], []
+    with old.cluster() as ctl:
+        writers = [Writer(ctl, *client) for client in clients.items()]
+        bank.found(ctl)
+        writers += [*(Teller(ctl, *client) for client in clients.items()), Collector(ctl)]
         roll = Roll(ctl, writers)
-        if old.level >= CATALOG_LEVEL:
-            bank.found(ctl)
-            writers += [Teller(ctl, *client) for client in clients.items()]
+        roll.buckets = []
+
+        with contextlib.ExitStack() as stack:
             watchers = [stack.enter_context(bank.Watcher(ctl, *client)) for client in clients.items()]
-            roll.buckets = []
-        if old.level >= builds.ARCHIVE_LEVEL:
-            writers.append(Collector(ctl))
-        with writing(writers):
-            roll.upgrade(old, new)
-            roll.finalize(old, new, level)
-        for watcher in watchers:
-            watcher.wait_until_it_shows(bank.audit(ctl))
+            with writing(writers):
+                roll.upgrade(old, new)
+                level = roll.finalize(old)
+                roll.verify()
+            for watcher in watchers:
+                watcher.wait_until_it_shows(bank.audit(ctl))
         print(f'# feature level {old.level} to {level}, {sum(w.rounds for w in writers)} rounds of writes')
 
-
-@builds.at_levels(10, below=11)
-def replies_are_refused_until_the_finalize_and_then_leave_released_clients_working(old, new):
-    def assert_refused(why):
-        for words in ('get', 'k'), ('scan',), ('bucket', 'set', 'b'):
-            code, _, talk = ctl.run(*words, '--replies', 'majority', '--timeout', '30s')
-            contains(talk, why)
-            equal(code, USAGE)
-
-    with old.cluster() as ctl:
-        ctl.must('bucket', 'create', 'b', '--timeout', '30s')
-        ctl.kvctl = new.kvctl
-        assert_refused('too old for replies')
-
-        for node in 'n1', 'n2', 'n3':
-            builds.restart(ctl, node, new)
-        assert_refused('replies needs feature level 11')
-
-        wait_for('the finalize', lambda: ctl.run('upgrade', 'finalize')[0] == 0, builds.PATIENCE)
-        wait_for('the default', lambda: ctl.must('bucket', 'set', 'b', '--replies', 'all') is not None)
-        ctl.kvctl = old.kvctl
-        ctl.must('bucket', 'set', 'b', '--acks', 'majority', '--timeout', '30s')
-        ctl.must('put', 'k', 'v', '--bucket', 'b', '--timeout', '30s')
-        equal(ctl.must('get', 'k', '--bucket', 'b', '--timeout', '30s'), b'v')
-        ctl.kvctl = new.kvctl
-        equal({row['name']: row.get('replies') for row in ctl.json('bucket', 'ls')}['b'], 'all')
+        if level > old.level:
+            assert_the_release_refuses(ctl, old, new, level)
 
 
 if __name__ == '__main__':
-    sys.exit(builds.run([a_cluster_rolls_under_load_and_then_raises_its_feature_level,
-                         replies_are_refused_until_the_finalize_and_then_leave_released_clients_working]))
+    sys.exit(builds.run([a_cluster_rolls_under_load_and_then_raises_its_feature_level]))

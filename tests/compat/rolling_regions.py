@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two regions roll from a release to the present build, back, and forth again under load, and lose nothing.
+"""Two regions roll from the last release to the present build, back, and forth again under load, and lose nothing.
 
 usage: rolling_regions.py CACHE BUILD
 """
@@ -11,7 +11,6 @@ import builds
 from helpers.cluster import Cluster
 from roll import Roll, Writer, writing
 
-REGIONS_LEVEL = 11
 EAST, WEST = ('n1', 'n2', 'n3'), ('n4', 'n5', 'n6')
 
 
@@ -24,7 +23,6 @@ class LocalWriter(Writer):
         self.levels = [*self.levels, ['--acks', 'local'], ['--acks', 'each']]
 
 
-@builds.at_levels(REGIONS_LEVEL)
 def regions_roll_forth_and_back_under_load(old, new):
     with Cluster(old.kvctl, old.kvd, regions='east=3,west=3') as ctl:
         writers = [LocalWriter(ctl, 'east', old.kvctl), LocalWriter(ctl, 'west', new.kvctl)]
