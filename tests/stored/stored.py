@@ -264,10 +264,14 @@ def assert_restores(stored, noun, *sources):
         assert_details(ctl, stored)
 
 
-def backups_verify_and_restore(aged):
-    for name in 'outage', 'move':
-        with unpacked(name, aged) as stored:
-            assert_restores(stored, 'backup', *stored.backup('nightly'))
+def saved_cluster(aged):
+    """Both have a backup and an archive of the same kinds of keys, so each time takes one of them."""
+    return unpacked('move' if aged else 'outage', aged)
+
+
+def a_backup_verifies_and_restores(aged):
+    with saved_cluster(aged) as stored:
+        assert_restores(stored, 'backup', *stored.backup('nightly'))
 
 
 def the_backup_of_a_last_node_restores_its_held_writes(aged):
@@ -277,10 +281,9 @@ def the_backup_of_a_last_node_restores_its_held_writes(aged):
         assert_holds(ctl, held, stored.age_s)
 
 
-def archives_verify_and_restore(aged):
-    for name in 'outage', 'move':
-        with unpacked(name, aged) as stored:
-            assert_restores(stored, 'archive', f'file://{stored.folder}/archive')
+def an_archive_verifies_and_restores(aged):
+    with saved_cluster(aged) as stored:
+        assert_restores(stored, 'archive', f'file://{stored.folder}/archive')
 
 
 def exports_load(aged):
@@ -313,9 +316,9 @@ def main():
         level = json.load(tar.extractfile('outage/facts.json'))['level']
 
     tests = [nodes_that_crashed_in_an_outage_open, nodes_that_crashed_in_a_move_open_and_finish_it,
-             backups_verify_and_restore, exports_load]
+             a_backup_verifies_and_restores, exports_load]
     if level >= ARCHIVE_LEVEL:
-        tests.append(archives_verify_and_restore)
+        tests.append(an_archive_verifies_and_restores)
     if level >= HELD_LEVEL:
         tests.append(the_backup_of_a_last_node_restores_its_held_writes)
     return run_tests([bound for test in tests for bound in at_both_times(test)])
