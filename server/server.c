@@ -380,8 +380,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	s->chores = chores_new(MAX((unsigned)s->config->storage_reader_threads / READERS_PER_CHORE_THREAD, 1u),
 			       s->reader);
 	status = build_shards(s, hlc_limit, err);
-	if (status == KV_OK && s->in_cluster)
-		rehash_take_level(s, s->map.feature_level);
+	if (status == KV_OK)
+		rehash_start(s);
 	return status;
 }
 

@@ -6,40 +6,10 @@
 
 #include "base/hash.h"
 
-/* The formats have the same fields. Each number keeps the releases before it from misreading the store. */
-enum {
-	FORMAT = 1,
-	FORMAT_ENCRYPTED = 2, /* they would take ciphertext for records */
-	FORMAT_LEVEL_6 = 3,   /* they would skip held writes, and the deltas of transactions in flight */
-	FORMAT_LEVEL_7 = 4,   /* they would land a held write whose key has changed since it was read */
-	FORMAT_LEVEL_8 = 5,   /* they would take the records and rows of merging writes for damage */
-	FORMAT_LEVEL_9 = 6,   /* the same for rows with details, and they would misread the time of a touched put */
-	FORMAT_LEVEL_10 = 7,  /* they would take compressed rows for damage */
-	FORMAT_LEVEL_11 = 8,  /* they would take a bucket's default of replies, or acks local or each, for damage */
-};
+/* The formats have the same fields. The number rises whenever an earlier release would misread the store. */
+enum { FORMAT_FIRST = 1, FORMAT = 8 };
 
 enum { FILE_LINE_MIN = sizeof "file a 1 1" };
-
-static int format_for(const struct backup_info *info, const struct backup_file *files)
-{
-	if (info->feature_level >= 11)
-		return FORMAT_LEVEL_11;
-	if (info->feature_level >= 10)
-		return FORMAT_LEVEL_10;
-	if (info->feature_level >= 9)
-		return FORMAT_LEVEL_9;
-	if (info->feature_level >= 8)
-		return FORMAT_LEVEL_8;
-	if (info->feature_level >= 7)
-		return FORMAT_LEVEL_7;
-	if (info->feature_level >= 6)
-		return FORMAT_LEVEL_6;
-	for (uint32_t i = 0; i < info->files; i++) {
-		if (strcmp(files[i].name, "KEYRING") == 0)
-			return FORMAT_ENCRYPTED;
-	}
-	return FORMAT;
-}
 
 bool backup_name_is_good(struct slice name)
 {
@@ -60,8 +30,7 @@ void backup_list_write(const struct backup_info *info, const struct backup_file 
 	size_t start = out->size;
 	uuid_format(&info->cluster, cluster);
 	uuid_format(&info->node, node);
-	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n", format_for(info, files), info->name,
-		   info->began_ms);
+	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n", FORMAT, info->name, info->began_ms);
 	buf_printf(out, "cluster %s\nnode %s\nnode_name %s\n", cluster, node, info->node_name);
 	buf_printf(out, "map_epoch %" PRIu64 "\nkvd %s\n", info->map_epoch, info->version);
 	if (info->held)
@@ -155,7 +124,7 @@ enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struc
 	char *line = take_sum(text) ? strtok_r((char *)(uintptr_t)buf_cstr(text), "\n", &rest) : NULL;
 	if (!line || strncmp(line, head, sizeof head - 1) != 0 || !read_number(line + sizeof head - 1, 10, &format))
 		return KV_CORRUPT;
-	if (format < FORMAT || format > FORMAT_LEVEL_11)
+	if (format < FORMAT_FIRST || format > FORMAT)
 		return KV_VERSION;
 	struct backup_file *files = xcalloc(text->size / FILE_LINE_MIN + 1, sizeof *files);
 	bool good = true;

@@ -23,7 +23,6 @@ struct backup_info {
 	uint64_t unrepaired; /* nonzero: deletes.keep_pages was on, so large collections may lack pages */
 	uint64_t size;       /* bytes of all files */
 	uint32_t files;
-	uint64_t feature_level; /* of the cluster. It selects the format, and is not read back */
 };
 
 struct backup_file {

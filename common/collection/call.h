@@ -24,7 +24,7 @@ COLL_OWN_COMMANDS(COLL_COMMAND_DECLARE)
 #define COLL_HELD_ERROR     "the command would hold too many items in memory; ask for fewer at a time"
 #define COLL_SIZE_ERROR                                                                                            \
 	"the collection would exceed limits.value_size; remove items, or let it have pages, which need "           \
-	"feature level 5 and a bucket with strong writes that every node has confirmed"
+	"a bucket with strong writes that every node has confirmed"
 
 static inline bool coll_goes_on(const struct coll_call *call)
 {

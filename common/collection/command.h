@@ -26,15 +26,13 @@ enum coll_keys {
 enum coll_flag {
 	COLL_READS = 0,
 	COLL_WRITES = 1 << 0,
-	COLL_SHRINKS = 1 << 1,  /* it only removes */
-	COLL_RETURNS = 1 << 2,  /* a write that replies with items or a float, not with an integer or OK */
-	COLL_STORES = 1 << 3,   /* it replaces its first key, and only reads the others */
-	COLL_SEARCHES = 1 << 8, /* a write that may go through any number of items */
-	COLL_STREAM = 1 << 4,   /* its seed is the time, in ms since 1970. A write needs FEATURE_STREAMS */
-	COLL_GROUPS = 1 << 10,  /* a write needs FEATURE_CONSUMER_GROUPS */
-	COLL_BITMAP =
-		1
-		<< 11, /* a write that needs FEATURE_BITMAPS. It makes a string, in `made` even if the key has a draft */
+	COLL_SHRINKS = 1 << 1,        /* it only removes */
+	COLL_RETURNS = 1 << 2,        /* a write that replies with items or a float, not with an integer or OK */
+	COLL_STORES = 1 << 3,         /* it replaces its first key, and only reads the others */
+	COLL_SEARCHES = 1 << 8,       /* a write that may go through any number of items */
+	COLL_STREAM = 1 << 4,         /* its seed is the time, in ms since 1970 */
+	COLL_GROUPS = 1 << 10,        /* it concerns a stream's groups or counters */
+	COLL_BITMAP = 1 << 11,        /* a write that makes a string, in `made` even if the key has a draft */
 	COLL_SUBCOMMAND = 1 << 12,    /* a word precedes its keys */
 	COLL_NAMES_KEY = 1 << 13,     /* its reply may hold the name of its one key */
 	COLL_INCREMENTS = 1 << 14,    /* it adds to the number in a field */
@@ -209,9 +207,9 @@ struct coll_call {
 	uint32_t argc; /* within the command's arity */
 	const struct slice *argv;
 	bool resp3;
-	bool counts_removals; /* a stream may get a trailer (stream_control.h). Only with FEATURE_CONSUMER_GROUPS */
-	uint64_t seed;        /* for the commands that pick at random, and see COLL_STREAM */
-	uint32_t size_max;    /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
+	bool counts_removals;  /* a stream may get a trailer (stream_control.h) */
+	uint64_t seed;         /* for the commands that pick at random, and see COLL_STREAM */
+	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
 	uint64_t
 		now_ms; /* optional: when it runs. Consumer groups prefer this to the seed, which ages while a command waits */

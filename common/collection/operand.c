@@ -84,11 +84,6 @@ uint32_t coll_operand_flags(struct slice operand)
 	bool is_zadd = strcmp(p.command->name, "zadd") == 0;
 	for (struct coll_item arg; is_zadd && coll_iter_next(&p.args, &arg);)
 		flags |= resp_is(arg.member, "incr") ? COLL_RETURNS : 0;
-	bool is_xload = strcmp(p.command->name, "xload") == 0;
-	for (struct coll_item member, value;
-	     is_xload && coll_iter_next(&p.args, &member) && coll_iter_next(&p.args, &value);)
-		flags |=
-			stream_item_has_state((struct coll_item){member.member, value.member, 0}) ? COLL_GROUPS : 0;
 	return flags;
 }
 

@@ -4,10 +4,10 @@
  *
  * A control item's member is the highest ID, its kind and its key, so it sorts after all entries. One write therefore changes entries and
  * groups atomically, whatever copies the items copies the groups, and the counted tree gives the number of pending entries in
- * O(log n). A stream has no control items until its first XGROUP CREATE or XSETID, so earlier releases can read all other streams.
+ * O(log n). A stream has no control items until its first XGROUP CREATE or XSETID.
  *
  * A stream without control items still has to count the entries that it has lost. Its counters are then a trailer of its last item's value.
- * The trailer begins with a length that exceeds it, so a program of 0.4.0 stops there and sees only the fields (decision 0305).
+ * The trailer begins with a length that exceeds it, so a reader of the fields stops there (decision 0305).
  * The control item of counters overrides a trailer, and a trailer of any other item means nothing.
  *
  * No control item depends on another for its validity, because a part of an export or a damaged stream holds only some of them.

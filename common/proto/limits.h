@@ -10,7 +10,7 @@
 
 /* Sizes of requests, in bytes. */
 #define KEY_SIZE_MAX           4096u
-#define VALUE_SIZE_DEFAULT_MAX (1u << 20) /* of a cluster whose map has no limit: one that 0.1.0 formed */
+#define VALUE_SIZE_DEFAULT_MAX (1u << 20) /* of a cluster whose stored map has no limit */
 #define VALUE_SIZE_NEW_MAX     (8u << 20) /* of a new cluster; configurable up to VALUE_SIZE_MAX */
 #define VALUE_SIZE_MAX         (16u << 20)
 #define MEMORY_TRIFLE_SIZE                                                                                         \

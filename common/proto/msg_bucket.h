@@ -18,7 +18,7 @@ enum {
 	DEFAULTS_ACKS_AT = 2,      /* 2 bits */
 	DEFAULTS_LEVEL_AT = 4,     /* 3 bits */
 	DEFAULTS_STALENESS_AT = 7, /* 32 bits */
-	DEFAULTS_ANY_AT = 39,      /* ACKS_ANY, which older clients read as ACKS_DEFAULT */
+	DEFAULTS_ANY_AT = 39,      /* stands for ACKS_ANY */
 	DEFAULTS_LOCAL_AT = 40,    /* the same for ACKS_LOCAL */
 	DEFAULTS_EACH_AT = 41,     /* and for ACKS_EACH */
 	DEFAULTS_KNOWN_AT = 42,    /* only in requests: the client has understood one of the last two */
@@ -49,7 +49,7 @@ static inline enum msg_acks defaults_unpack_acks(uint64_t packed)
 	return (enum msg_acks)(packed >> DEFAULTS_ACKS_AT & 3);
 }
 
-/** What a client sends along once it has applied PACKED. A released client sends PACKED itself. */
+/** What a client sends along once it has applied PACKED. */
 static inline uint64_t defaults_echo(uint64_t packed)
 {
 	return acks_need_regions(defaults_unpack_acks(packed)) ? packed | UINT64_C(1) << DEFAULTS_KNOWN_AT : packed;

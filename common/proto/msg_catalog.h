@@ -59,7 +59,7 @@ enum catalog_kind {
 	CATALOG_AUTH_DISABLE = 15,
 	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
 	CATALOG_USER_REHASH = 17, /* name, hash, and in `prefix` the hash that it replaces; logins stay valid */
-	/* These four have a token in `number`: the next one to begin, and the present one to end. Only FEATURE_ARCHIVE knows them. */
+	/* These four have a token in `number`: the next one to begin, and the present one to end. */
 	CATALOG_ARCHIVE_LOCK =
 		18, /* prefix: the archiver's name; rate: ms between archive marks; the policy's retention; bound: now */
 	CATALOG_ARCHIVE_END = 19,
@@ -102,7 +102,7 @@ struct catalog_change {
 	hlc_t bound;       /* only in maps and on disk */
 };
 
-/** True if CHANGE needs FEATURE_REPLIES. */
+/** True if CHANGE gives or resets a bucket's `replies`. */
 static inline bool catalog_change_has_replies(const struct catalog_change *change)
 {
 	return change->policy.replies != REPLIES_DEFAULT ||

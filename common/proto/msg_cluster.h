@@ -119,12 +119,12 @@ struct map_desc {
 	node_id voters[VOTERS_MAX]; /* the Paxos acceptors for the next map */
 	uint32_t token_count;
 	struct map_token tokens[TOKENS_MAX];
-	bool paused;                  /* no move starts */
-	uint64_t feature_level;       /* all nodes support the features up to this level, and may use them */
-	struct map_settings settings; /* 0 below FEATURE_SETTINGS */
-	uint64_t catalog_version;     /* of the catalog of buckets, users and roles; 0 below FEATURE_CATALOG */
-	struct slice catalog_change;  /* encoded change that made that version; never shown to clients */
-	uint32_t region_count;        /* 0 below FEATURE_REGIONS */
+	bool paused;            /* no move starts */
+	uint64_t feature_level; /* all nodes support the features up to this level, and may use them */
+	struct map_settings settings;
+	uint64_t catalog_version;               /* of the catalog of buckets, users and roles */
+	struct slice catalog_change;            /* encoded change that made that version; never shown to clients */
+	uint32_t region_count;                  /* 0: the cluster has no regions */
 	struct map_region regions[REGIONS_MAX]; /* their replicas add up to `replicas` */
 };
 

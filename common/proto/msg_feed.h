@@ -7,7 +7,7 @@
 
 #include "proto/msg_types.h"
 
-/** In place of a bucket: the journal of all buckets, which the archive follows. From FEATURE_ARCHIVE. */
+/** In place of a bucket: the journal of all buckets, which the archive follows. */
 #define FEED_ALL_BUCKETS ((uint64_t)1 << 32)
 
 /** OP_FEED and its reply, between two cores. A position is a stamp of the answering core's journal. */

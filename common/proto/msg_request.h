@@ -281,7 +281,7 @@ enum ledger_cause {
 	LEDGER_LATE = 1,         /* a newer version was here when it came */
 	LEDGER_OVERWRITTEN = 2,  /* an eventual write that had not seen it took its place */
 	LEDGER_STRONG = 3,       /* a strong write took its place at about the same time */
-	LEDGER_BASE_CHANGED = 4, /* a held write yielded to one that it had not seen; from FEATURE_AVAILABLE on */
+	LEDGER_BASE_CHANGED = 4, /* a held write yielded to one that it had not seen */
 };
 
 /** What became of a write, as OUTCOME tells. Numbers never change. */
@@ -300,8 +300,7 @@ struct msg_result {
 	struct slice message;   /* explains a failure to a person; may be empty */
 	struct version version; /* the origin (record.org) of the value that was read or written */
 	struct slice value;
-	uint32_t
-		value_size; /* of what is left out: for keys_only (0.2.0 sends it), or with KV_OVERLOADED for lack of memory */
+	uint32_t value_size;  /* of what is left out: for keys_only, or with KV_OVERLOADED for lack of memory */
 	enum value_type type; /* the type that a read or a refused write found, even without the value */
 	uint64_t value_hash;
 	uint64_t expires_ms;
@@ -325,7 +324,7 @@ struct msg_result {
 	uint32_t item_count;
 	const struct scan_item *items;
 	struct slice cursor; /* where the next page begins; empty after the last page */
-	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
+	bool all_buckets;    /* SCAN: the request's all_buckets was honoured */
 };
 
 /** Both ends of a value are left out of the message, because the record with version BASE has the same. */
@@ -460,7 +459,7 @@ struct msg_heartbeat {
 	bool drained;       /* the sender is leaving, and this shard has no partitions or hints left */
 	uint32_t quorum_us; /* round trip to the sender's nearest quorum; 0 within one data centre */
 	uint32_t core;      /* the sending shard */
-	struct hint_backlog backlog;        /* empty in replies, and from older versions */
+	struct hint_backlog backlog;        /* empty in replies */
 	struct digest_secret secret;        /* none: the sender takes no offers */
 	uint32_t disk_read_us;              /* how long the sender's store takes for a record; 0: unknown */
 	bool offer_was_wrong;               /* the sender has found an offer that its disk contradicts */

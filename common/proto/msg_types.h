@@ -131,7 +131,7 @@ enum msg_acks {
 	ACKS_LAST = ACKS_EACH,
 };
 
-/** True if ACKS needs FEATURE_REGIONS. */
+/** True if ACKS refers to regions. */
 static inline bool acks_need_regions(enum msg_acks acks) { return acks == ACKS_LOCAL || acks == ACKS_EACH; }
 
 /** How many replicas an eventual read waits for. Numbers never change. */

@@ -126,7 +126,7 @@ static inline struct slice request_routing_key(const struct msg *m)
 
 /*
  * The direct window of a strong write begins at its t0. Within it, a first try need not look for other tries, so a put takes one round. In
- * return, a retry waits for its end. A write may name a short window, from FEATURE_PROMPT_RETRIES, and then fails over sooner.
+ * return, a retry waits for its end. A write may name a short window, and then fails over sooner.
  */
 #define DIRECT_WINDOW_MS       300u
 #define DIRECT_WINDOW_SHORT_MS 60u

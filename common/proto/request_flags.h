@@ -41,7 +41,7 @@ static inline void request_set_was_held(struct msg_request *r, bool was_held)
 	r->raw = was_held;
 }
 
-/** Such a write concerns a shared value, so level 7's rule for logouts applies (replication/model/derived.h). */
+/** Such a write concerns a shared value, so the rule for logouts applies (replication/model/derived.h). */
 static inline void request_set_is_shared(struct msg_request *r, bool is_shared)
 {
 	KV_ASSERT(request_was_held(r));

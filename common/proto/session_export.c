@@ -206,7 +206,7 @@ static enum summary_place place_of_summary(const struct session_memory *m)
 	if (m->past.unknown)
 		return SUMMARY_NOWHERE;
 
-	/* A token of an older library passes through as it is. */
+	/* A token without a summary passes through as it is. */
 	bool knows_a_source = m->overflowed || m->past.count > 0;
 	for (uint32_t i = 0; i < m->count; i++)
 		knows_a_source |= m->copies[i].spread != SPREAD_UNKNOWN;

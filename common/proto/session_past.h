@@ -52,7 +52,7 @@ enum session_annex_kind { ANNEX_ASK = 1, ANNEX_SOURCE = 2, ANNEX_EXPORT = 3 };
 
 /** Where a copy was when the session saw it. The numbers are on the wire. */
 enum session_spread {
-	SPREAD_UNKNOWN = 0,   /* anywhere: an older node has served it, or it was a held write */
+	SPREAD_UNKNOWN = 0,   /* anywhere: its token did not say, or it was a held write */
 	SPREAD_ALONE = 1,     /* on its source, and perhaps nowhere else */
 	SPREAD_SHARED = 2,    /* on a quorum, and its source reports when all replicas have it */
 	SPREAD_UNSOURCED = 3, /* on a quorum */

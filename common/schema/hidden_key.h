@@ -20,7 +20,7 @@ enum { STAGING_KEY_INFIX_SIZE = sizeof STAGING_KEY_INFIX - 1, STAGING_KEY_TAIL_S
 /* Bytes by which a command on a staging key may exceed limits.value_size: a load spells out the ID or score of an item. */
 #define STAGING_SLACK_SIZE 1024u
 
-/* These end like staging keys, so release 0.4.0 hides them too, and does not restore them. */
+/* These end like staging keys. */
 #define DELETION_HEAD_PREFIX  "\xff\xff{kvd.del}"
 #define DELETION_CHUNK_PREFIX "\xff\xff(kvd.del)"
 

@@ -62,8 +62,7 @@ struct logins {
 	pthread_mutex_t mutex; /* guards all below, and the jobs */
 	pthread_cond_t more;
 	bool stopping;
-	uint32_t passes;
-	struct login_reply_to rehash_to; /* `done` is NULL until logins_raise_cost */
+	struct login_reply_to rehash_to; /* `done` is NULL until logins_replace_cheap */
 	struct ilist queue, verdicts;
 	uint32_t queue_count, verdict_count;
 	struct hmap by_digest;
@@ -233,9 +232,8 @@ static void run_hash(struct logins *l, struct login_job *job)
 {
 	struct login_attempt *a = job_pop_attempt(job);
 	KV_ASSERT(a);
-	uint32_t passes = l->passes;
 	pthread_mutex_unlock(&l->mutex);
-	bool hashed = password_hash(buf_slice(&job->password), passes, a->result.hash);
+	bool hashed = password_hash(buf_slice(&job->password), PASSWORD_PASSES, a->result.hash);
 	pthread_mutex_lock(&l->mutex);
 	if (hashed)
 		conclude(a, KV_OK, "");
@@ -313,7 +311,6 @@ struct logins *logins_new(void)
 	struct logins *l = xcalloc(1, sizeof *l);
 	bool has_key = RAND_priv_bytes(l->key, sizeof l->key) == 1;
 	KV_ASSERT(has_key);
-	l->passes = PASSWORD_PASSES_OLD;
 	pthread_mutex_init(&l->mutex, NULL);
 	pthread_cond_init(&l->more, NULL);
 	ilist_init(&l->queue);
@@ -342,20 +339,11 @@ void logins_free(struct logins *l)
 	free(l);
 }
 
-void logins_raise_cost(struct logins *l, const struct login_reply_to *to)
+void logins_replace_cheap(struct logins *l, const struct login_reply_to *to)
 {
 	pthread_mutex_lock(&l->mutex);
-	l->passes = PASSWORD_PASSES;
 	l->rehash_to = *to;
 	pthread_mutex_unlock(&l->mutex);
-}
-
-uint32_t logins_passes(struct logins *l)
-{
-	pthread_mutex_lock(&l->mutex);
-	uint32_t passes = l->passes;
-	pthread_mutex_unlock(&l->mutex);
-	return passes;
 }
 
 /* ---- Starting ---- */

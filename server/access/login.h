@@ -38,7 +38,7 @@ struct login_result {
 	uint32_t retry_after_ms; /* with the last three */
 	char name[NAME_SIZE_MAX + 1];
 	uint64_t since;
-	char hash[PASSWORD_HASH_MAX + 1];     /* of login_hash and logins_raise_cost */
+	char hash[PASSWORD_HASH_MAX + 1];     /* of login_hash and logins_replace_cheap */
 	char replaced[PASSWORD_HASH_MAX + 1]; /* of the latter: the cheap hash */
 };
 
@@ -61,14 +61,8 @@ enum kv_status logins_check_library(struct error *err);
 /** Ends the thread without running what is queued. NULL is allowed. */
 void logins_free(struct logins *logins);
 
-/**
- * New hashes get PASSWORD_PASSES from here on, and TO gets the name and a new hash of each user who logs in with a cheap
- * one. Any thread.
- */
-void logins_raise_cost(struct logins *logins, const struct login_reply_to *to);
-
-/** The passes of a new hash. Any thread. */
-uint32_t logins_passes(struct logins *logins);
+/** From here on, TO gets the name and a new hash of each user who logs in with a cheap one. Any thread. */
+void logins_replace_cheap(struct logins *logins, const struct login_reply_to *to);
 
 /** Verifies PASSWORD for the user NAME of CATALOG (may be NULL), whether users are enabled or not. */
 void login_start(const struct caller *caller, const struct catalog *catalog, struct slice name,

@@ -18,7 +18,6 @@
 #define PASSWORD_COST       15u /* log2 of scrypt's N, for new hashes */
 #define PASSWORD_COST_MAX   17u /* of a hash that is accepted: 128 MiB */
 #define PASSWORD_PASSES     3u  /* scrypt's p, for new hashes */
-#define PASSWORD_PASSES_OLD 1u  /* below FEATURE_REHASH: nodes of 0.2.0 read no other */
 #define PASSWORD_PASSES_MAX 5u  /* of a hash that is accepted */
 
 struct password_parts {

@@ -15,7 +15,7 @@ static struct msg_catalog_export make_page(const struct node_core *core, const s
 		return (struct msg_catalog_export){.status = KV_NOT_READY,
 						   .message = slice_str(CATALOG_UNKNOWN_TEXT)};
 	backup_catalog_write_settings(settings, text);
-	/* Expiry times are ahead by this much. No setting has the name, so earlier releases skip the entry. */
+	/* Expiry times are ahead by this much. No setting has the name. */
 	if (settings->clock_offset_ms != 0)
 		buf_printf(text, "{\"type\":\"setting\",\"name\":\"clock.ahead\",\"value\":%llu}\n",
 			   (unsigned long long)settings->clock_offset_ms);

@@ -241,7 +241,7 @@ static enum kv_status on_link_greeted(void *owner, const struct msg_hello *reply
 {
 	enum kv_status status = progress_judge(owner, reply, /* reply= */ true, err);
 	if (status == KV_OK && reply->status == KV_OK)
-		channel_hub_link_up(owner, reply->index, reply->features);
+		channel_hub_link_up(owner, reply->index);
 	return status;
 }
 

@@ -52,7 +52,7 @@ static void write_bucket(struct jsonw *w, const struct catalog *c, const struct 
 	}
 }
 
-/** They are not in the users' own entries, because a follower of release 0.3.0 removes a user whose entry gains a field. */
+/** They are an entry of their own, apart from the users'. */
 static void write_old_passwords(struct jsonw *w, const struct catalog *c)
 {
 	size_t count = 0;

@@ -142,8 +142,8 @@ static enum kv_status check_transactions(const struct reading *r, bool incomplet
 	if (!incomplete)
 		return error_set(
 			err, KV_REFUSED,
-			"transactions were not paused while these parts were made (by kvd --salvage or an older "
-			"kvctl), so some may be restored in part; use another backup, or pass --yes");
+			"transactions were not paused while these parts were made (by kvd --salvage or kvctl "
+			"0.1.0), so some may be restored in part; use another backup, or pass --yes");
 	fputs("kvd: transactions may be restored in part; check the buckets with strong writes\n", stderr);
 	return KV_OK;
 }
@@ -215,7 +215,7 @@ static uint64_t judged_at_ms(void *arg)
 }
 
 /** As `kvctl load` reads it: a string if it is above 2^63 - 1, where JSON readers commonly stop. */
-static void write_fence(const struct reading *r, struct jsonw *w, uint64_t fence)
+static void write_fence(struct jsonw *w, uint64_t fence)
 {
 	char digits[sizeof "18446744073709551615"];
 	snprintf(digits, sizeof digits, "%llu", (unsigned long long)fence);
@@ -224,8 +224,7 @@ static void write_fence(const struct reading *r, struct jsonw *w, uint64_t fence
 	else
 		jsonw_str(w, "fence", digits);
 
-	/* --all is read by a restore, and that of an earlier kvctl would refuse the field. */
-	if (fence > JSONW_EXACT_MAX && !r->all)
+	if (fence > JSONW_EXACT_MAX)
 		jsonw_str(w, "fence" JSONW_DIGITS_SUFFIX, digits);
 }
 
@@ -265,7 +264,7 @@ static bool write_row(struct reading *r, const struct keyspace_key *key, const s
 	else if (ttl_ms != 0 || (!record->tombstone && has_default_ttl(r, key->bucket)))
 		jsonw_u64(&w, "ttl_ms", ttl_ms);
 	if (r->fences && record->fence != 0)
-		write_fence(r, &w, record->fence);
+		write_fence(&w, record->fence);
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
 	r->values += !record->tombstone && !r->parts.more;

@@ -172,7 +172,6 @@ static enum kv_status describe(struct backups *b, struct backup_info *ret, struc
 				    .cluster = map.cluster,
 				    .node = c->node,
 				    .map_epoch = map.epoch,
-				    .feature_level = map.feature_level,
 				    .unrepaired = map.settings.keep_pages == SWITCH_ON,
 				    .held = b->held};
 	snprintf(ret->name, sizeof ret->name, "%s", b->name);

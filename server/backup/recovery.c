@@ -352,7 +352,7 @@ enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self
 	set_rows(&b);
 	set_voters(&b);
 	/* The sweeper would take a live collection whose anchor is lost for a deleted one. Without a catalog there is none. */
-	if (ret->without_majority > 0 && map->catalog_version > 0 && map->feature_level >= FEATURE_PAGE_REPAIR)
+	if (ret->without_majority > 0 && map->catalog_version > 0)
 		ret->map.settings.keep_pages = SWITCH_ON;
 	return cluster_map_check(&ret->map, err);
 }

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 
 #include "backup/backup_dir.h"
-#include "base/feature.h"
 #include "proto/codec.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/held_row.h"
@@ -20,7 +19,6 @@
 #include "storage/keyspace.h"
 #include "storage/packed_row.h"
 #include "storage/rocks_salvage.h"
-#include "storage/rocks_savings.h"
 #include "storage/store_rocks.h"
 
 #define SALVAGE_NAME "salvage" /* of every such backup, so that those of several nodes are restored together */
@@ -191,13 +189,7 @@ static enum kv_status describe(const struct salvage *s, struct backup_info *ret,
 				    .node_name = SALVAGE_NAME,
 				    .cluster = map.cluster,
 				    .node = identity.node,
-				    .map_epoch = map.epoch,
-				    .feature_level = map.feature_level};
-
-	/* The map that allowed compressed rows may be among the losses. */
-	if (rocks_savings_exist(s->store))
-		ret->feature_level = MAX(ret->feature_level, (uint64_t)FEATURE_COMPRESSED_ROWS);
-
+				    .map_epoch = map.epoch};
 	snprintf(ret->version, sizeof ret->version, "%s", release.version);
 	return KV_OK;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reading half of a connection: from bytes to checked, decoded messages. */
 #include "base/clock.h"
-#include "base/feature.h"
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
@@ -87,7 +86,7 @@ static void take_hello(struct conn *c, const struct msg *msg)
 		conn_finish(c);
 		return;
 	}
-	c->flow.wants_pings = feature_level_of(msg->hello.features) >= FEATURE_PROMPT_RETRIES;
+	c->flow.wants_pings = feature_level_of(msg->hello.features) >= FLOW_PINGS_LEVEL;
 	conn_open(c);
 }
 

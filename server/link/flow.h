@@ -17,14 +17,15 @@
 #include "proto/msg.h"
 #include "server/sys/stats.h"
 
-#define FLOW_SLOW_US    (150 * USEC_PER_MSEC)
-#define FLOW_SAMPLE_US  (100 * USEC_PER_MSEC)
-#define FLOW_BURST_SIZE (32u << 10) /* a sender takes no sample until it has queued so much since the last */
+#define FLOW_SLOW_US     (150 * USEC_PER_MSEC)
+#define FLOW_SAMPLE_US   (100 * USEC_PER_MSEC)
+#define FLOW_BURST_SIZE  (32u << 10) /* a sender takes no sample until it has queued so much since the last */
+#define FLOW_PINGS_LEVEL 10u         /* a client asks for those PINGs with so many bits of `features` */
 
 struct flow_in {
 	usec_t partial_us; /* since when every read has ended within a frame; the owner clears it after any other */
 	usec_t told_us;    /* a client's: when it last got such a PING */
-	bool wants_pings;  /* it has announced FEATURE_PROMPT_RETRIES */
+	bool wants_pings;  /* its HELLO has FLOW_PINGS_LEVEL */
 };
 
 /** A read has ended within a frame. True if that shows a transfer. */

@@ -48,7 +48,7 @@ enum script_flag {
 	SCRIPT_FLAG_CHECK_ONLY = 8,   /* COMMAND */
 	SCRIPT_FLAG_RETIRE = 16,      /* DONE: the process has grown large */
 	SCRIPT_FLAG_SERIES = 32,      /* COMMAND */
-	SCRIPT_FLAG_GROWTH = 64,      /* RUN: send GROWN, which a node of 0.10.0 does not know */
+	SCRIPT_FLAG_GROWTH = 64,      /* RUN: send GROWN */
 };
 
 enum script_log_level { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNING };

@@ -48,15 +48,16 @@ static struct slice take_line(struct slice *rest)
 	return line;
 }
 
-static enum kv_status parse(struct slice text, uint32_t passes, struct admin_reset *ret, struct error *err)
+static enum kv_status parse(struct slice text, struct admin_reset *ret, struct error *err)
 {
 	struct slice name = take_line(&text), password = take_line(&text);
 	if (catalog_name_fault(name) || password.size == 0 || password.size > PASSWORD_SIZE_MAX || text.size > 0)
 		return error_set(err, KV_INVALID, RESET_FILE " must have two lines: a user name and a password");
 	memcpy(ret->name, name.data, name.size);
 	ret->name[name.size] = '\0';
-	return password_hash(password, passes, ret->hash) ? KV_OK
-							  : error_set(err, KV_INTERNAL, "%s", password_failure());
+	return password_hash(password, PASSWORD_PASSES, ret->hash)
+		       ? KV_OK
+		       : error_set(err, KV_INTERNAL, "%s", password_failure());
 }
 
 /** The file is a command as well as a secret, so it must also come from kvd's own user. */
@@ -81,7 +82,7 @@ void admin_reset_start(struct server *server)
 	if (status == KV_OK)
 		status = files_read(server->config->node_data_dir, RESET_FILE, &text, &err);
 	if (status == KV_OK)
-		status = parse(buf_slice(&text), logins_passes(server->access->logins), &server->admin_reset, &err);
+		status = parse(buf_slice(&text), &server->admin_reset, &err);
 	if (text.size > 0)
 		explicit_bzero(text.data, text.size);
 	if (status == KV_OK)

@@ -6,7 +6,7 @@
  * Each shard opens its own link to a peer, and nearly all that it sends is for the peer's shard of the same number. If another shard read
  * the link, every message would be handed between threads. The shard has to be chosen before TLS and HELLO, so the source port names it,
  * as in Seastar: `port / 2 % shards`. The lowest bit does not count, because Linux gives even ports to connections and odd ones to
- * listeners. A link with any other port works too, such as one from an older release or through a proxy.
+ * listeners. A link with any other port works too, such as one through a proxy.
  *
  * All of it is for the thread that opens and closes the server, but where it says otherwise.
  */

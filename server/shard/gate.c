@@ -30,9 +30,6 @@ static enum kv_status check_copies_trees(struct shard *s, struct caller *caller,
 		return access_require(caller, catalog, PERMIT_ADMIN, "reading the log of a standby", err);
 	if (!catalog || catalog->standby.token == 0 || !request_writes(m))
 		return error_set(err, KV_REFUSED, "%s", why);
-	if (s->feature_level < FEATURE_PAGES)
-		return error_set(err, KV_UNSUPPORTED,
-				 FEATURE_REFUSAL("the standby's large collections need", FEATURE_PAGES));
 	return access_require(caller, catalog, PERMIT_ADMIN, "copying large collections", err);
 }
 
@@ -52,12 +49,10 @@ enum kv_status gate_check_values(struct shard *s, struct caller *caller, const s
 	bool has_root = coll_is_root(r->type, r->value);
 	for (uint32_t i = 0; i < r->txn.count; i++)
 		has_root |= coll_is_root(r->txn.steps[i].type, r->txn.steps[i].value);
-	return has_root
-		       ? check_copies_trees(
-				 s, caller, m,
-				 "the value is only the root of a large collection; use a newer kvctl to restore it",
-				 err)
-		       : KV_OK;
+	return has_root ? check_copies_trees(
+				  s, caller, m,
+				  "the value is only the root of a large collection; restore it with kvctl", err)
+			: KV_OK;
 }
 
 enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid, struct error *err,
@@ -68,7 +63,7 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	enum kv_status status = access_check(caller, catalog, m, err);
 	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
 		status = standby_admit(catalog, m->request.standby_token, err);
-	/* Nodes of release 0.4.0 pass these keys on to an archive, and so to its standby. */
+	/* An archive that 0.4.0 fed may hold these keys, and its standby gets them. */
 	if (status == KV_OK && names_key(m, STORED_DELETION_LIST))
 		status = check_copies_trees(s, caller, m,
 					    "the key is reserved for the deletions of large transactions", err);

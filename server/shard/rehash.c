@@ -21,9 +21,8 @@ static void on_rehashed(void *owner, uint64_t handle, const struct login_result 
 	shard_post_request(server->shards[0], &origin, &msg);
 }
 
-void rehash_take_level(struct server *server, uint64_t feature_level)
+void rehash_start(struct server *server)
 {
 	const struct login_reply_to to = {.loop = &server->shards[0]->loop, .done = on_rehashed, .owner = server};
-	if (feature_level >= FEATURE_REHASH)
-		logins_raise_cost(server->access->logins, &to);
+	logins_replace_cheap(server->access->logins, &to);
 }

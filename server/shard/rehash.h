@@ -11,7 +11,7 @@
 
 #include "server/shard/server_state.h"
 
-/** Any thread, once the shards exist: the cluster is at FEATURE_LEVEL. Older nodes cannot read the costlier hashes. */
-void rehash_take_level(struct server *server, uint64_t feature_level);
+/** Once the shards exist. */
+void rehash_start(struct server *server);
 
 #endif

@@ -16,7 +16,6 @@
 #include "server/shard/page_fetch.h"
 #include "server/shard/parcel.h"
 #include "server/shard/progress.h"
-#include "server/shard/rehash.h"
 #include "server/shard/shard_memory.h"
 #include "server/shard/throttle.h"
 
@@ -320,13 +319,6 @@ static void limit_silent(struct shard *s)
 		s->conns.config.silent_max[kind] = doors_silent_max(s->server, kind);
 }
 
-/** A map of this LEVEL is durable, so no earlier release will open the store again. */
-static void take_feature_level(struct shard *s, uint64_t level)
-{
-	s->feature_level = level;
-	s->node.packer.pool = level >= FEATURE_COMPRESSED_ROWS ? s->server->packers : NULL;
-}
-
 enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core,
 			 const struct conn_events *conn_events, const struct peer_events *peer_events,
 			 struct shard **ret, struct error *err)
@@ -390,7 +382,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 						  .events = &shard_node_events,
 						  .owner = s,
 						  .core = core});
-	take_feature_level(s, server->in_cluster ? server->map.feature_level : 0);
+	s->node.packer.pool = server->packers;
 	if (index == 0 && core->map) {
 		status = codec_map_encode(core->map, &s->told[SHARD_MAP]);
 		KV_ASSERT(status == KV_OK); /* it was decoded from what is stored */
@@ -580,8 +572,6 @@ static void run_map(struct loop_item *item, bool live)
 			settings_take_member(&s->server->settings, &map, &s->server->identity.node);
 			shard_tell(s, SHARD_MAP, buf_slice(&order->bytes));
 		}
-		rehash_take_level(s->server, map.feature_level);
-		take_feature_level(s, map.feature_level);
 		node_map_saved(&s->node, &map);
 		s->conns.config.value_size_max = node_core_value_size_max(s->node.core);
 		arena_reset(&s->arena);

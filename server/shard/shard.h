@@ -60,9 +60,8 @@ enum shard_told {
 };
 
 struct shard {
-	struct server *server;  /* read-only */
-	uint32_t index;         /* read-only */
-	uint64_t feature_level; /* read-only: of the cluster, as this shard knows it; 0 without one */
+	struct server *server; /* read-only */
+	uint32_t index;        /* read-only */
 	usec_t obstacle_us; /* read-only: since when it has had one (replication/peers/isolation.h); 0: it has none */
 	const char *stranded; /* read-only: that obstacle, once it has lasted STRANDED_US; otherwise NULL */
 	struct loop loop;     /* private, and all below */

@@ -137,7 +137,7 @@ static enum unfold_status refuse_value(struct unfold_work *w, struct slice key, 
 	page_loss_name(&w->out, type, key);
 	buf_printf(&w->out, " is larger than limits.value_size; %s",
 		   request_lists_pages(w->request->opcode, &w->request->request)
-			   ? "set the client option omit_large=true, as a newer kvctl does"
+			   ? "set the client option omit_large=true"
 			   : "read it in parts with kv_command, kvctl do or a Redis client");
 	return fail(w, KV_TOO_LARGE, buf_cstr(&w->out));
 }

@@ -155,7 +155,7 @@ static uint32_t ask_nodes(struct shard *s, uint64_t id)
 	const struct core_stats *core = &s->status.core;
 	uint32_t count = 1;
 	report_to(s, node_core_index(s->node.core), id);
-	for (uint32_t i = 0; i < core->peer_count && s->feature_level >= FEATURE_NODE_REPORT; i++) {
+	for (uint32_t i = 0; i < core->peer_count; i++) {
 		if (core->peers[i].state != STATUS_PEER_UP && core->peers[i].state != STATUS_PEER_SUSPECT)
 			continue;
 		peer_send(&s->peers, core->peers[i].index, &(struct msg){.opcode = OP_NODE_REPORT, .id = id});

@@ -137,7 +137,7 @@ void overview_json(const struct overview_round *round, const struct status *s, c
 	const struct map_desc *map = s->map ? s->map : &none;
 	struct jsonw w = JSONW_INIT(out);
 	jsonw_object(&w, NULL);
-	jsonw_bool(&w, "needs_upgrade", s->map && map->feature_level < FEATURE_NODE_REPORT);
+	jsonw_bool(&w, "needs_upgrade", false);
 	put_totals(&w, round, map);
 	put_nodes(&w, round, map);
 	if (details) {

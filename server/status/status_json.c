@@ -105,7 +105,6 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "held_writes", s->core.held_writes);
 	jsonw_u64(w, "held_age_ms", s->core.held_age_ms);
 	jsonw_u64(w, "held_losers", s->core.held_losers);
-	jsonw_bool(w, "can_hold", s->map && s->map->feature_level >= FEATURE_HELD);
 	jsonw_bool(w, "standby", s->core.standby != 0);
 	jsonw_u64(w, "partitions_dirty", h->partitions_dirty);
 	jsonw_u64(w, "moving", h->moving);

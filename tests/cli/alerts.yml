@@ -229,7 +229,7 @@ tests:
       - {series: 'kvd_corruption_total{job="kvd",instance="a",where="record"}', values: '0x100 1x100'}
       - {series: 'kvd_one_read_mismatches_total{job="kvd",instance="a"}', values: '0x5 1x195'}
       - {series: 'kvd_peer_clock_ahead_seconds{job="kvd",instance="a",peer="n2"}', values: '-2x200'}
-      - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '1000000-60x200'}
+      - {series: 'kvd_certificate_ending_seconds{job="kvd",instance="a"}', values: '1000000-60x200'}
       - {series: 'kvd_moves_running{job="kvd",instance="a"}', values: '0x200'}
       - {series: 'kvd_moves_waiting{job="kvd",instance="a"}', values: '3x200'}
       - {series: 'kvd_moves_bytes_total{job="kvd",instance="a",direction="in"}', values: '5000x200'}
@@ -308,7 +308,7 @@ tests:
       - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="a"}', values: '86400x20'}
       - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="b"}', values: '86400x20'}
       - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '30000x20'}
-      - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="b"}', values: '9000x20'}
+      - {series: 'kvd_certificate_ending_seconds{job="kvd",instance="b"}', values: '9000x20'}
       - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="a"}', values: '9000x20'}
       - {series: 'kvd_client_certificate_remaining_seconds{job="kvd",instance="b"}', values: '9000x20'}
       - {series: 'kvd_client_certificate_overdue{job="kvd",instance="a"}', values: '0x20'}

@@ -21,7 +21,6 @@ _Static_assert(RESP_PUBLISH_WINDOW_SIZE + VALUE_SIZE_MAX <= PEERQ_SIZE_MAX, "a h
 enum peer_link_state {
 	PEER_LINK_UNTRIED,
 	PEER_LINK_UP,
-	PEER_LINK_OLD, /* up, to a node below FEATURE_CHANNELS */
 	PEER_LINK_FAILED,
 };
 
@@ -79,12 +78,6 @@ static const struct status_peer *next_peer(const struct channel_hub *hub, const 
 	return NULL;
 }
 
-/** During a rolling upgrade only the present link shows which release a node runs. */
-static bool may_send(const struct channel_hub *hub, node_id node)
-{
-	return hub->shard->feature_level >= FEATURE_CHANNELS || hub->peers[node].link == PEER_LINK_UP;
-}
-
 /** The failure detector takes a second to trust a node that is back, which may have subscribers by then. */
 static bool is_alive(const struct channel_hub *hub, const struct status_peer *p, usec_t now_us)
 {
@@ -94,8 +87,7 @@ static bool is_alive(const struct channel_hub *hub, const struct status_peer *p,
 
 static bool will_reply(const struct channel_hub *hub, const struct status_peer *p, usec_t now_us)
 {
-	enum peer_link_state link = hub->peers[p->index].link;
-	return link != PEER_LINK_OLD && link != PEER_LINK_FAILED && is_alive(hub, p, now_us);
+	return hub->peers[p->index].link != PEER_LINK_FAILED && is_alive(hub, p, now_us);
 }
 
 static void grant_lease(struct channel_hub *hub, struct channel_peer *peer, usec_t now_us)
@@ -217,7 +209,7 @@ static void launch(struct channel_hub *hub, struct channel_request *r, usec_t no
 	for (const struct status_peer *p = NULL; (p = next_peer(hub, p));) {
 		const struct channel_peer *peer = &hub->peers[p->index];
 		bool listens = peer->link == PEER_LINK_UNTRIED || now_us < peer->lease_us;
-		if (!may_send(hub, p->index) || (!listens && r->msg.opcode != OP_REDIS_CLIENTS))
+		if (!listens && r->msg.opcode != OP_REDIS_CLIENTS)
 			continue;
 		peer_send(&hub->shard->peers, p->index, &r->msg);
 		set_awaited(r, p->index, will_reply(hub, p, now_us));
@@ -280,10 +272,8 @@ static void stop_listening(struct channel_hub *hub, const char *why)
 static void renew_leases(struct channel_hub *hub, usec_t now_us)
 {
 	const struct msg m = {.opcode = OP_LISTEN, .id = ++hub->last_id};
-	for (const struct status_peer *p = NULL; (p = next_peer(hub, p));) {
-		if (may_send(hub, p->index))
-			peer_send(&hub->shard->peers, p->index, &m);
-	}
+	for (const struct status_peer *p = NULL; (p = next_peer(hub, p));)
+		peer_send(&hub->shard->peers, p->index, &m);
 	hub->renew_us = now_us + (ilist_is_empty(&hub->waiting) ? RESP_LISTEN_US : RESP_CHANNEL_TICK_US);
 }
 
@@ -401,7 +391,7 @@ static void take_message(struct channel_hub *hub, node_id from, const struct msg
 	} else if (advance(hub, from, m)) {
 		reply.channel.count = topics_deliver(hub->topics, &m->channel);
 	}
-	if (!m->reply && may_send(hub, from))
+	if (!m->reply)
 		peer_send(&hub->shard->peers, from, &reply);
 }
 
@@ -475,12 +465,12 @@ static struct channel_peer *peer_of_link(const struct shard *s, node_id node)
 }
 
 /* The node may have been listening to an earlier run of this one. */
-void channel_hub_link_up(struct shard *s, node_id node, uint64_t features)
+void channel_hub_link_up(struct shard *s, node_id node)
 {
 	struct channel_peer *peer = peer_of_link(s, node);
 	if (!peer)
 		return;
-	peer->link = feature_level_of(features) >= FEATURE_CHANNELS ? PEER_LINK_UP : PEER_LINK_OLD;
+	peer->link = PEER_LINK_UP;
 	grant_lease(s->server->resp->channels, peer, clock_mono_us());
 }
 

@@ -90,8 +90,8 @@ void channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker,
 /** Takes M, a message with BODY_CHANNEL, from node FROM. */
 void channel_hub_hear(struct shard *s, node_id from, const struct msg *m);
 
-/** The link of S to NODE is up, and the node has FEATURES. */
-void channel_hub_link_up(struct shard *s, node_id node, uint64_t features);
+/** The link of S to NODE is up. */
+void channel_hub_link_up(struct shard *s, node_id node);
 void channel_hub_link_failed(struct shard *s, node_id node);
 
 #endif

@@ -286,8 +286,6 @@ static void on_others(struct channel_request *r)
 static void ask_others(struct resp_call *call, struct slice user)
 {
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
-	if (call->session->shard->feature_level < FEATURE_REDIS_CLIENTS)
-		return;
 	for (uint32_t i = 0; i < call->argc; i++)
 		topic_row_put(&words, call->argv[i], 0);
 	resp_channel_ask(call, OP_REDIS_CLIENTS, &(struct msg_channel){.name = user, .value = buf_slice(&words)},

@@ -34,7 +34,7 @@ static struct coll_call pure_call(const struct resp_call *call)
 				 .size_max = s->conn->set->config.value_size_max};
 	if (pure.command->flags & COLL_STREAM) {
 		pure.seed = (uint64_t)resp_session_now_ms(s);
-		pure.counts_removals = s->shard->feature_level >= FEATURE_CONSUMER_GROUPS;
+		pure.counts_removals = true;
 	}
 	return pure;
 }
@@ -83,17 +83,6 @@ static bool give_command(struct resp_call *call, struct coll_call *ret)
 	return true;
 }
 
-bool resp_command_check_level(struct resp_call *call, uint32_t flags)
-{
-	uint64_t level = call->session->shard->feature_level;
-	const char *flaw = level != 0 ? coll_level_flaw(flags, level) : NULL;
-	if (flaw)
-		resp_call_fail(call, RESP_UNSUPPORTED " %s", flaw);
-	else if (level != 0 && level < FEATURE_TYPES)
-		resp_call_fail(call, RESP_UNSUPPORTED " " WRITE_TYPES_LEVEL_TEXT);
-	return !call->failed;
-}
-
 /** A view can always pause, and a core only in some cases (replication/model/evaluation.h). */
 static bool may_take_long(const struct resp_call *call)
 {
@@ -108,11 +97,11 @@ static void write_one(struct resp_call *call)
 	struct buf *operand = &call->operand;
 	buf_clear(operand);
 	coll_operand_encode(&pure, operand);
-	if (operand->size > pure.size_max)
+	if (operand->size > pure.size_max) {
 		resp_call_fail(call, RESP_TOO_LARGE " the arguments have %zu bytes, but limits.value_size is %u",
 			       operand->size, pure.size_max);
-	if (!resp_command_check_level(call, pure.command->flags))
 		return;
+	}
 	resp_call_charge(call, operand->size);
 	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
 	call->op.prefers_view =
@@ -140,8 +129,6 @@ static void use_several(struct resp_call *call)
 	static const struct txn_step changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 	const struct coll_command *command = command_of(call);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
-	if (command->flags & COLL_BITMAP)
-		resp_command_check_level(call, command->flags);
 	for (uint32_t i = 0; i < count && !call->failed; i++) {
 		bool is_target = (command->flags & COLL_WRITES) && (i == 0 || !(command->flags & COLL_STORES));
 		resp_steps_add(call, call->argv[coll_key_position(command, i)], is_target ? changes : reads);

@@ -96,36 +96,9 @@ static uint32_t parse_choice(const struct resp_call *call, struct resp_choice *r
 /** False, with the call failed, if CHOICE has replies that cannot apply. */
 static bool check_replies(struct resp_call *call, const struct resp_choice *choice)
 {
-	if (!replies_are_several(choice->replies))
-		return true;
-
-	uint64_t level = call->session->shard->feature_level;
-	if (choice->level != LEVEL_EVENTUAL || choice->available)
+	if (replies_are_several(choice->replies) && (choice->level != LEVEL_EVENTUAL || choice->available))
 		resp_call_fail(call, RESP_UNSUPPORTED
 			       " REPLIES applies only to eventual reads; use the level eventual, or omit it");
-	else if (level != 0 && level < FEATURE_REPLIES)
-		resp_call_fail(call, RESP_UNSUPPORTED " " FEATURE_REFUSAL("REPLIES needs", FEATURE_REPLIES));
-	return !call->failed;
-}
-
-/** The feature level that the level and acks of CHOICE need; 0: none. */
-static unsigned feature_of(const struct resp_choice *choice)
-{
-	if (choice->available)
-		return FEATURE_AVAILABLE;
-	if (choice->acks == ACKS_ANY)
-		return FEATURE_HELD;
-	return acks_need_regions(choice->acks) ? FEATURE_REGIONS : 0;
-}
-
-/** False, with the call failed, if the cluster is too old for CHOICE. */
-static bool check_level(struct resp_call *call, const struct resp_choice *choice)
-{
-	uint64_t level = call->session->shard->feature_level;
-	unsigned needed = feature_of(choice);
-	if (level != 0 && level < needed)
-		resp_call_fail(call, RESP_UNSUPPORTED " %s needs feature level %u" FEATURE_ADVICE,
-			       choice->available ? "available" : acks_names[choice->acks], needed);
 	return !call->failed;
 }
 
@@ -176,7 +149,7 @@ void cmd_consistency(struct resp_call *call)
 		reply_in_force(call);
 	} else if (parse_choice(call, &choice) != call->argc) {
 		resp_call_fail(call, CHOICE_ERROR);
-	} else if (check_level(call, &choice) && check_replies(call, &choice)) {
+	} else if (check_replies(call, &choice)) {
 		call->session->pipeline.level.choice = choice;
 		resp_reply_status(resp_out(call), "OK");
 	}
@@ -219,9 +192,6 @@ void cmd_with(struct resp_call *call)
 		resp_call_fail(call, CHOICE_ERROR ", and then a command");
 		return;
 	}
-	bool core_checks = call->choice.acks == ACKS_ANY && !call->choice.available;
-	if (!core_checks && !check_level(call, &call->choice))
-		return;
 	if (!check_replies(call, &call->choice))
 		return;
 	const struct resp_command *row = resp_command_find(call->argv[at]);

@@ -234,7 +234,7 @@ static bool add_command(struct resp_call *call, struct resp_call *queued)
 static void start_exec(struct resp_call *call, bool is_fixed)
 {
 	const struct msg_txn txn = resp_steps_of(&call->steps);
-	const char *why = is_fixed && txn.count > 0 ? resp_steps_flaw(call->session, &call->steps) : NULL;
+	const char *why = is_fixed && txn.count > 0 ? resp_steps_flaw(&call->steps) : NULL;
 	uint32_t key_count = why ? txn_count_keys(&txn, NULL) : 0;
 	bool deletes = ((struct exec *)call->work)->multi->delete_count > 0;
 	if (why && !deletes && (key_count == txn.count || key_count > TXN_KEYS_MAX)) {

@@ -46,7 +46,7 @@ static void ask_about(struct resp_call *call, const struct resp_plan *plan)
 	resp_steps_for_keys(call, STEP_READ, plan);
 }
 
-/* A transaction returns the value itself, and so does a node of 0.2.0. */
+/* A transaction returns the value itself. */
 static void reply_length(struct resp_call *call, const struct msg_result *result)
 {
 	if (resp_call_is_string(call, result))

@@ -36,10 +36,8 @@ static void set_notifications(struct resp_call *call)
 		resp_call_fail(call, "ERR notify-keyspace-events takes a few letters, such as KEA");
 		return;
 	}
-	bool takes_effect = resp_channel_allows_all(s);
-	if (takes_effect)
+	if (resp_channel_allows_all(s)) {
 		resp_notify_configure(s->shard->server, call->argv[3]);
-	if (takes_effect && s->shard->feature_level >= FEATURE_REDIS_CONFIG) {
 		for (uint32_t i = 0; i < call->argc; i++)
 			topic_row_put(&words, call->argv[i], 0);
 		/* EXEC cannot wait for the other nodes. */

@@ -265,7 +265,7 @@ void cmd_xreadgroup(struct resp_call *call)
 		.compute = deliver, .committed = resp_block_attempted, .release = release};
 	struct txn_step step = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 	const struct stream_read *read = parse(call, &view_plan);
-	if (!read || !resp_command_check_level(call, COLL_GROUPS))
+	if (!read)
 		return;
 	if (read->key_count == 1) {
 		const struct coll_call pure = pure_call(call);

@@ -115,9 +115,6 @@ RESP_COMMANDS(RESP_COMMAND_DECLARE)
 /** The table also has a row with this function for each of COLL_COMMANDS (collection/command.h). */
 void cmd_collection(struct resp_call *call);
 
-/** Fails the call and returns false if the cluster's feature level allows no write with these enum coll_flag. */
-bool resp_command_check_level(struct resp_call *call, uint32_t flags);
-
 /** Replies with the RESULT of a step that has run a command on a collection. */
 void resp_command_take_reply(struct resp_call *call, const struct msg_result *result);
 

@@ -40,13 +40,6 @@ static unsigned methods_of(const struct resp_op *op)
 	       ~op->refused;
 }
 
-/** On a full disk, a node of 0.3.0 refuses the commit of a view even if it shrinks the value. */
-static bool view_can_shrink(const struct resp_op *op)
-{
-	const struct cluster_map *map = op->pipeline->engine->core->map;
-	return map && map->desc.feature_level >= FEATURE_PAGES;
-}
-
 /* Locks need disk space, but deleting is how a full disk is emptied. */
 bool resp_batch_has_fallback(struct resp_op *op, const struct msg_result *failure)
 {
@@ -57,7 +50,7 @@ bool resp_batch_has_fallback(struct resp_op *op, const struct msg_result *failur
 		return false;
 	if (failure->status == KV_TOO_LARGE)
 		return true;
-	if (failure->status == KV_NO_SPACE && op->returns && view_can_shrink(op))
+	if (failure->status == KV_NO_SPACE && op->returns)
 		return op->one_key && (others & METHOD_OPTIMISTIC);
 	if (op->step_count == 1 && (others & METHOD_DIRECT) && status_class(failure->status) != STATUS_RETRY)
 		return failure->status != KV_DEADLINE;

@@ -163,7 +163,7 @@ void resp_claims_announce_turn(struct resp_engine *e, uint64_t owner, uint32_t b
 					  .if_present = true,
 					  .deadline_ms = since != 0 ? RESP_TURN_US / USEC_PER_MSEC : 0}};
 	resp_claims_hear(e->claims, &m.request, resp_engine_now_us(e));
-	if (e->core->map && e->core->map->desc.feature_level >= FEATURE_TURNS)
+	if (e->core->map)
 		e->host->broadcast(e, &m);
 }
 

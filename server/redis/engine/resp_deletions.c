@@ -6,16 +6,13 @@
 #include "base/mutant.h"
 #include "proto/scan_position.h"
 #include "replication/core/core.h"
-#include "replication/txn/deleter.h"
+#include "replication/model/deletion_list.h"
 #include "server/redis/engine/resp_request.h"
 
 #define RESP_DELETION_CHUNK_SIZE (512u << 10)
 #define RESP_DELETION_POLL_US    (20 * USEC_PER_MSEC) /* between checks of whether the list is finished */
 
-enum {
-	ID_TRIES = 4096,
-	MISTOLD_MAX = 2, /* attempts with a wrong forecast: one that guessed, and one that knew the keys */
-};
+enum { MISTOLD_MAX = 2 }; /* attempts with a wrong forecast: one that guessed, and one that knew the keys */
 
 struct resp_deletions_entry {
 	struct hmap_node node;
@@ -76,24 +73,9 @@ struct resp_deletions {
 
 _Static_assert(DELETION_KEY_SIZE <= sizeof((struct resp_request *)0)->scratch, "a request has room for the key");
 
-/** The ID places the chunks. During an upgrade, some places have no node that would carry the list out. */
-static bool choose_id(struct resp_engine *e, uint64_t *ret)
-{
-	struct deletion_name name = {.id = e->host->secret(e)};
-	for (uint32_t i = 0; i < ID_TRIES; i++, name.id++) {
-		if (deleter_would_serve(e->core, name)) {
-			*ret = name.id;
-			return true;
-		}
-	}
-	return false;
-}
-
 struct resp_deletions *resp_deletions_new(struct resp_view *view, uint64_t user)
 {
-	const struct cluster_map *map = view->engine->core->map;
-	if (!map || map->desc.feature_level < FEATURE_DELETION_LISTS)
-		return NULL;
+	KV_ASSERT(view->engine->core->map);
 	struct resp_deletions *d = xmalloc(sizeof *d);
 	*d = (struct resp_deletions){
 		.engine = view->engine, .view = view, .user = user, .arena = ARENA_INIT(SIZE_MAX), .guess = true};
@@ -374,13 +356,7 @@ static const struct resp_request_events put_events = {.build = build_put, .done 
 static void put_head(struct resp_deletions *d)
 {
 	d->list.stage = STAGE_CHUNKS;
-	if (!choose_id(d->engine, &d->list.name.id)) {
-		resp_view_fail(
-			d->view, KV_UNAVAILABLE,
-			slice_str(
-				"deleting so many keys needs an upgraded node that holds data; upgrade another node"));
-		return;
-	}
+	d->list.name.id = d->engine->host->secret(d->engine);
 	d->list.unwritten = d->first;
 	buf_clear(&d->body);
 	deletion_head_encode(d->list.head, buf_extend(&d->body, DELETION_HEAD_SIZE));
@@ -390,12 +366,9 @@ static void put_head(struct resp_deletions *d)
 static void put_chunk(struct resp_deletions *d)
 {
 	struct resp_deletions_list *l = &d->list;
-	size_t size = RESP_DELETION_CHUNK_SIZE;
-	if (d->engine->core->map->desc.feature_level <
-	    FEATURE_DELETERS) /* older nodes make no exception for a chunk */
-		size = MIN(size, (size_t)node_core_value_size_max(d->engine->core) / 2);
 	buf_clear(&d->body);
-	for (uint32_t count = 0; l->unwritten && d->body.size < size && count < d->engine->keys_max;
+	for (uint32_t count = 0;
+	     l->unwritten && d->body.size < RESP_DELETION_CHUNK_SIZE && count < d->engine->keys_max;
 	     l->unwritten = l->unwritten->next) {
 		const struct resp_deletions_entry *e = l->unwritten;
 		count += e->deleted;

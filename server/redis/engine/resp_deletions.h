@@ -14,7 +14,7 @@
 
 #include "server/redis/engine/resp_view.h"
 
-/** VIEW is where each attempt has its view. USER is a request_owner. NULL if the cluster's feature level has no deletion lists. */
+/** VIEW is where each attempt has its view. USER is a request_owner. The node has a map. */
 struct resp_deletions *resp_deletions_new(struct resp_view *view, uint64_t user);
 
 /** NULL is allowed. The cores remove a list that was not committed. */

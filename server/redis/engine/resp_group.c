@@ -381,20 +381,6 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 
 static bool has_large_value(const struct group *g) { return g->view.largest_size > TXN_RECORD_SIZE; }
 
-/** True if the core may validate the keys that were only read, in place of locking them. */
-static bool prefers_validation(const struct group *g)
-{
-	const struct cluster_map *map = g->engine->core->map;
-	if (map && map->desc.feature_level >= FEATURE_COLD_CHECKS)
-		return true;
-
-	/* Earlier releases can validate only keys in memory, as those of a waiter are. For large values it is worth a try. */
-	const struct resp_op *op = next_in(&g->members, NULL);
-	while (op && !op->waiter)
-		op = next_in(&g->members, op);
-	return op || has_large_value(g);
-}
-
 static bool checks_large_value(const struct resp_view *view)
 {
 	for (const struct view_key *k = NULL; (k = resp_view_next(view, k));) {
@@ -428,7 +414,7 @@ static void commit(struct group *g)
 		return;
 	}
 	if (g->a.commit.opcode == OP_TXN) {
-		request_set_validates(&g->a.commit, prefers_validation(g));
+		request_set_validates(&g->a.commit, true);
 		g->a.commit.request.local.wishes =
 			WISH_PATIENT | (checks_large_value(&g->view) ? WISH_VALIDATED : 0);
 	}
@@ -487,12 +473,9 @@ static bool defer_deletions(struct group *g, struct resp_op *op, struct msg_resu
 	bool may_delete = g->view.deleted_count > 0 || (op->writes && op->events->run && op->now == 0);
 	if (failure->status != KV_TOO_LARGE || failure->in_doubt || g->deletions || !may_delete || op->local)
 		return false;
-	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
-	if (!g->deletions && g->view.deleted_count > 1)
-		failure->message = slice_str(
-			"the transaction is too large; to delete more than 10000 keys or 64 MiB" FEATURE_ADVICE);
-	if (!g->deletions)
+	if (!g->engine->core->map)
 		return false;
+	g->deletions = resp_deletions_new(&g->view, op->pipeline->user);
 	g->deleting = op;
 	op->patience = 0;
 	pass_turn(g, op);

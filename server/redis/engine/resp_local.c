@@ -11,7 +11,7 @@
 
 static uint32_t count_unserved(struct resp_engine *e)
 {
-	if (!e->core->map || e->core->map->desc.feature_level < FEATURE_AVAILABLE)
+	if (!e->core->map)
 		return 0;
 	usec_t now_us = resp_engine_now_us(e);
 	if (now_us >= e->unserved_until_us) {

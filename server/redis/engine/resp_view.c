@@ -657,13 +657,6 @@ bool resp_view_undo(struct resp_view *v)
 
 /* ---- Committing ---- */
 
-/** The TTL that leaves a value without an expiry: the bucket's default was applied when the step was evaluated. */
-static uint64_t endless_ttl(const struct resp_view *v)
-{
-	const struct node_core *core = v->engine->core;
-	return core->map && core->map->desc.feature_level >= FEATURE_TTL_NEVER ? TTL_MS_MAX : 0;
-}
-
 /*
  * All conditions hold at one instant, so it does not matter whether an absent key has had a value in between. A key that was
  * created and deleted again still gets a tombstone: it aborts a WATCH, and displaces an earlier held write.
@@ -684,7 +677,8 @@ struct txn_step resp_view_step(const struct resp_view *v, const struct view_key 
 	step.type = k->now.type;
 	/* The longest TTLs end after the last time that a request can name, which is in the year 6429. */
 	step.update.expires_ms = MIN(k->now.expires_ms, (uint64_t)TTL_MS_MAX);
-	step.ttl_ms = k->now.expires_ms == 0 ? endless_ttl(v) : 0;
+	step.ttl_ms =
+		k->now.expires_ms == 0 ? TTL_MS_MAX : 0; /* the bucket's default was applied in the evaluation */
 	return step;
 }
 

@@ -67,8 +67,7 @@ static void ask(struct resp_audience *a, struct resp_call *publish)
 	const struct msg_channel m = resp_channel_message(publish);
 	CLEANUP(buf_release) struct buf row = BUF_INIT;
 	topic_row_put(&row, m.name, 0);
-	const struct msg_channel query = {
-		.kind = m.kind, .value = buf_slice(&row), .count = s->shard->feature_level >= FEATURE_AUDIENCE};
+	const struct msg_channel query = {.kind = m.kind, .value = buf_slice(&row), .count = 1};
 	a->id = (uintptr_t)rng_next(&s->shared->engine.rng);
 	a->asked_us = clock_mono_us();
 	const struct channel_asker asker = {s->shard, s->conn->handle, on_answered, (void *)(uintptr_t)a->id};

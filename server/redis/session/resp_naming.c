@@ -32,24 +32,15 @@ static bool all_are_up(const struct resp_session *s)
 static bool pick_name(const struct resp_session *s, uint32_t number, char text[DATABASE_NAME_SIZE])
 {
 	return !catalog_bucket_named(catalog_of(s), catalog_database_name(number, text)) ||
-	       (s->shard->feature_level >= FEATURE_LAZY_NAMES &&
-		!catalog_bucket_named(catalog_of(s), catalog_database_second_name(number, text)));
+	       !catalog_bucket_named(catalog_of(s), catalog_database_second_name(number, text));
 }
 
-bool resp_naming_allows_reads(const struct resp_session *s, uint32_t number)
-{
-	return lacks_name(s, number) && s->shard->feature_level >= FEATURE_LAZY_NAMES;
-}
+bool resp_naming_allows_reads(const struct resp_session *s, uint32_t number) { return lacks_name(s, number); }
 
 /* With a node down the name would not be confirmed, so it would not help those that can do without. */
 static bool is_worth_name(const struct resp_session *s, enum resp_need need)
 {
-	uint64_t level = s->shard->feature_level;
-	if (need == NEED_PAGES)
-		return level >= FEATURE_PAGES && all_are_up(s);
-	if (need == NEED_WRITE_LOCKS || level < FEATURE_LAZY_NAMES)
-		return level >= FEATURE_DATABASES;
-	return need == NEED_READ_LOCKS && all_are_up(s);
+	return need == NEED_WRITE_LOCKS || ((need == NEED_PAGES || need == NEED_READ_LOCKS) && all_are_up(s));
 }
 
 bool resp_naming_is_due(struct resp_session *s, uint32_t number, enum resp_need need)

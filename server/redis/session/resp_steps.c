@@ -130,13 +130,11 @@ static void check_step(struct resp_call *call, const struct txn_step *step)
 			       size_max);
 }
 
-const char *resp_steps_flaw(const struct resp_session *s, const struct buf *steps)
+const char *resp_steps_flaw(const struct buf *steps)
 {
 	const struct msg_txn txn = resp_steps_of(steps);
 	const char *why;
-	if (msg_txn_check(&txn, &why) != KV_OK)
-		return why;
-	return s->shard->feature_level == FEATURE_TXN ? msg_txn_beyond_level_3(&txn) : NULL;
+	return msg_txn_check(&txn, &why) != KV_OK ? why : NULL;
 }
 
 static enum resp_atomicity atomicity_of(struct resp_call *call)
@@ -149,7 +147,7 @@ static enum resp_atomicity atomicity_of(struct resp_call *call)
 	    resp_step_is_weak(&call->step, &op->policy))
 		return ATOMIC_NEVER;
 	resp_op_append_steps(op, &steps);
-	return resp_steps_flaw(call->session, &steps) ? ATOMIC_NEVER : ATOMIC_IF_POSSIBLE;
+	return resp_steps_flaw(&steps) ? ATOMIC_NEVER : ATOMIC_IF_POSSIBLE;
 }
 
 void resp_steps_for_keys(struct resp_call *call, enum step_kind kind, const struct resp_plan *plan)
@@ -183,7 +181,7 @@ void resp_steps_add(struct resp_call *call, struct slice key, struct txn_step st
 
 void resp_steps_end(struct resp_call *call, const struct resp_plan *plan)
 {
-	const char *why = call->failed ? NULL : resp_steps_flaw(call->session, &call->steps);
+	const char *why = call->failed ? NULL : resp_steps_flaw(&call->steps);
 	call->plan = plan;
 	if (why)
 		resp_call_fail(call, RESP_TOO_LARGE " %s", why);

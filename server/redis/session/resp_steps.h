@@ -20,8 +20,8 @@ void resp_steps_end(struct resp_call *call, const struct resp_plan *plan);
 /** Calls the function of CALL, which is queued or a script's, in the selected bucket. False if it has its reply already. */
 bool resp_steps_describe(struct resp_call *call);
 
-/** Why STEPS cannot be one transaction in this cluster (static storage), or NULL. */
-const char *resp_steps_flaw(const struct resp_session *s, const struct buf *steps);
+/** Why STEPS cannot be one transaction (static storage), or NULL. */
+const char *resp_steps_flaw(const struct buf *steps);
 
 /** Gives the operation of CALL, which has passed the gate, to the pipeline. The call ends with it. */
 void resp_steps_submit(struct resp_call *call);

@@ -12,7 +12,7 @@ uint32_t resp_share_send(struct shard *s, const struct msg *m)
 {
 	const struct core_stats *core = &s->status.core;
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < core->peer_count && s->feature_level >= FEATURE_SCRIPTS; i++) {
+	for (uint32_t i = 0; i < core->peer_count; i++) {
 		if (core->peers[i].state != PEER_UP && core->peers[i].state != PEER_SUSPECT)
 			continue;
 		peer_send(&s->peers, core->peers[i].index, m);

@@ -3,8 +3,7 @@
  * What the Redis ports of a cluster tell each other about scripts: their sources, and claims on hot keys.
  *
  * A load balancer sends SCRIPT LOAD and EVALSHA to different nodes, and some clients do not handle NOSCRIPT. So a loaded
- * script is pushed to every node that is up, and a node that lacks a script asks them all. Nothing is sent below
- * FEATURE_SCRIPTS. For the shard's thread.
+ * script is pushed to every node that is up, and a node that lacks a script asks them all. For the shard's thread.
  */
 #ifndef KV_SERVER_REDIS_SHARE_H
 #define KV_SERVER_REDIS_SHARE_H

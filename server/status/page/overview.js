@@ -18,8 +18,7 @@ function noteRow(columns, text) {
 function loadRow(node, c) {
 	const name = element('th', {scope: 'row'}, node.name), r = c.nodes.find(report => report.index === node.index);
 	if (!r)
-		return element('tr', {}, name, element('td', {colSpan: 7, className: 'dim full'},
-			c.needs_upgrade ? 'Reports after kvctl upgrade finalize.' : 'No response.'));
+		return element('tr', {}, name, element('td', {colSpan: 7, className: 'dim full'}, 'No response.'));
 	return element('tr', {}, name, cell('Version', r.version), cell('CPU', Math.round(r.cpu_milli / 10) + ' %', 'n'),
 		cell('Memory', size(r.memory_bytes), 'n'), cell('Requests/s', count(r.requests_per_sec), 'n'),
 		cell('Connections', `${count(r.connections)} of ${count(r.connections_max)}`, 'n full' + fullness(r.connections / r.connections_max)),

@@ -116,7 +116,7 @@ function showWorks(s) {
 		worksRow('Strong writes, transactions and queues', writes(noQuorum, [v.without_room, full])),
 		worksRow('Eventual reads', outcome(all, noReplica)),
 		worksRow('Eventual writes, where the bucket allows them', writes(noReplica, [v.full, full])),
-		...(v.can_hold ? [worksRow('Writes with acks=any or level available', any)] : []),
+		worksRow('Writes with acks=any or level available', any),
 		...(v.held_writes ? [worksRow('Held writes', held)] : []),
 		...(v.held_losers ? [worksRow('Writes that lost in an outage', losers)] : []));
 }

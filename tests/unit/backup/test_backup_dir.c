@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "backup/backup_dir.h"
+#include "base/hash.h"
 
 static char dir[64];
 static int reads_left = -1; /* of directories, before the disk fails; -1: it does not */
@@ -238,6 +239,33 @@ static void names_are_safe_as_names_of_directories(void **state)
 	assert_false(backup_name_is_good(slice_str(name)));
 }
 
+static enum kv_status read_format(int format, struct backup_info *ret)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	struct backup_file *files = NULL;
+	buf_printf(&text,
+		   "kvd-backup %d\nname nightly\nbegan_ms 12\ncluster 01020300-0000-0000-0000-000000000000\n"
+		   "node 04050600-0000-0000-0000-000000000000\nnode_name n1\nmap_epoch 77\nkvd 0.1.0\n"
+		   "file 000001.sst 5 8f3a0c55d2e1b794\n",
+		   format);
+	buf_printf(&text, "sum %016llx\n", (unsigned long long)hash64(buf_slice(&text)));
+	enum kv_status status = backup_list_read(&text, ret, &files);
+	free(files);
+	return status;
+}
+
+static void the_lists_of_all_releases_are_read_and_a_later_one_is_refused(void **state)
+{
+	struct backup_info info;
+	for (int format = 1; format <= 8; format++) {
+		assert_int_equal(read_format(format, &info), KV_OK);
+		assert_string_equal(info.name, "nightly");
+		assert_memory_equal(&info.cluster, &some_info.cluster, sizeof info.cluster);
+		assert_true(info.map_epoch == 77 && info.files == 1 && info.size == 5);
+	}
+	assert_int_equal(read_format(9, &info), KV_VERSION);
+}
+
 int main(void)
 {
 #define IN_DIRECTORY(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -250,6 +278,7 @@ int main(void)
 		IN_DIRECTORY(sealing_can_be_stopped_and_leaves_no_list),
 		IN_DIRECTORY(a_directory_that_cannot_be_read_to_its_end_is_not_sealed),
 		IN_DIRECTORY(no_node_may_run_on_a_backup),
+		cmocka_unit_test(the_lists_of_all_releases_are_read_and_a_later_one_is_refused),
 		cmocka_unit_test(names_are_safe_as_names_of_directories),
 	};
 	return test_run("backup_dir", tests);

@@ -156,11 +156,7 @@ groups:
           summary: 'the clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
           description: A node whose clock disagrees with the majority refuses to coordinate writes. Fix its time synchronization (NTP).
       - alert: KvdCertificateEnds
-        # The second half is for nodes of 0.9.0 and earlier.
-        expr: >-
-          kvd_certificate_ending_seconds < 14 * 86400
-          or (kvd_certificate_remaining_seconds < 14 * 86400
-          unless kvd_certificate_remaining_seconds > kvd_certificate_lifetime_seconds / 5)
+        expr: kvd_certificate_ending_seconds < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:

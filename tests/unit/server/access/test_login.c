@@ -85,8 +85,8 @@ static enum kv_status log_in(struct bed *b, const char *name, const char *passwo
 static void a_hash_is_salted_and_matches_only_its_password(void **state)
 {
 	char hash[PASSWORD_HASH_MAX + 1], other[PASSWORD_HASH_MAX + 1];
-	assert_true(password_hash(slice_str("secret"), PASSWORD_PASSES_OLD, hash));
-	assert_true(password_hash(slice_str("secret"), PASSWORD_PASSES_OLD, other));
+	assert_true(password_hash(slice_str("secret"), 1, hash));
+	assert_true(password_hash(slice_str("secret"), 1, other));
 	assert_string_not_equal(hash, other);
 	assert_int_equal(__real_password_verify(slice_str("secret"), slice_str(hash)), PASSWORD_RIGHT);
 	assert_int_equal(__real_password_verify(slice_str("Secret"), slice_str(hash)), PASSWORD_WRONG);
@@ -164,18 +164,17 @@ static uint32_t rehashes_after_login(struct bed *b, const char *name, const char
 	return b->rehash_count;
 }
 
-static void a_cheap_hash_is_replaced_once_all_nodes_can_read_the_new_one(void **state)
+static void a_cheap_hash_is_replaced_after_a_login(void **state)
 {
 	struct bed *b = *state;
 	char cheap[PASSWORD_HASH_MAX + 1];
-	password_format(&(struct password_parts){.cost = PASSWORD_COST, .passes = PASSWORD_PASSES_OLD}, cheap);
+	password_format(&(struct password_parts){.cost = PASSWORD_COST, .passes = 1}, cheap);
 	const struct catalog *before = b->catalog;
 	b->catalog = catalog_apply(
 		before, &(struct catalog_change){CATALOG_USER_ADD, slice_str("bob"), .hash = slice_str(cheap)}, 2);
 	catalog_unref(before);
-	assert_int_equal(rehashes_after_login(b, "bob", cheap), 0);
-	logins_raise_cost(b->caller.access->logins,
-			  &(struct login_reply_to){.loop = &b->loop, .done = on_rehashed, .owner = b});
+	logins_replace_cheap(b->caller.access->logins,
+			     &(struct login_reply_to){.loop = &b->loop, .done = on_rehashed, .owner = b});
 	assert_int_equal(log_in(b, "bob", "wrong"), KV_DENIED);
 	assert_int_equal(rehashes_after_login(b, "ann", "right"), 0);
 	assert_int_equal(rehashes_after_login(b, "bob", cheap), 1);
@@ -200,8 +199,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(invented_names_get_a_limited_number_of_verifications, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(a_connection_that_can_be_overheard_cannot_log_in, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_cheap_hash_is_replaced_once_all_nodes_can_read_the_new_one, setup,
-						teardown),
+		cmocka_unit_test_setup_teardown(a_cheap_hash_is_replaced_after_a_login, setup, teardown),
 	};
 	return test_run("login", tests);
 }

@@ -34,10 +34,10 @@ static void a_new_hash_meets_the_minimum_of_owasp_in_32_mib(void **state)
 	assert_false(password_is_cheap(slice_str(hash)));
 }
 
-static void a_hash_for_older_nodes_has_their_form(void **state)
+static void a_stored_hash_of_one_pass_is_cheap_and_valid(void **state)
 {
 	char hash[PASSWORD_HASH_MAX + 1];
-	assert_true(password_hash(slice_str("secret"), PASSWORD_PASSES_OLD, hash));
+	assert_true(password_hash(slice_str("secret"), 1, hash));
 	assert_non_null(strstr(hash, "$scrypt$ln=15,r=8,p=1$"));
 	assert_true(password_is_cheap(slice_str(hash)));
 	assert_int_equal(password_verify(slice_str("secret"), slice_str(hash)), PASSWORD_RIGHT);
@@ -68,7 +68,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_hash_meets_the_minimum_of_owasp_in_32_mib),
-		cmocka_unit_test(a_hash_for_older_nodes_has_their_form),
+		cmocka_unit_test(a_stored_hash_of_one_pass_is_cheap_and_valid),
 		cmocka_unit_test(a_wrong_password_costs_the_same_with_an_old_hash_a_new_one_or_no_user),
 		cmocka_unit_test(fips_mode_is_named_as_the_cause),
 	};

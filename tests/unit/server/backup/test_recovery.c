@@ -134,7 +134,7 @@ static void rows_keep_their_size_while_the_replication_factor_changes(void **sta
 	memcpy(rows, f.rows, sizeof f.rows);
 	f.map.rows = rows;
 	f.map.move_count = 0;
-	f.map.feature_level = FEATURE_SHAPE;
+	f.map.feature_level = LEVEL_LOWEST;
 	cluster_map_widen(&f.map, rows);
 	f.map.replicas = 1;
 	f.map.replicas_staged = 5;
@@ -188,7 +188,7 @@ static void spread_init(struct spread *f, const uint32_t replicas[3])
 	static const char *const regions[] = {"east", "west", "north"};
 	*f = (struct spread){.map = {.cluster = {.bytes = {1}},
 				     .epoch = EPOCH,
-				     .feature_level = FEATURE_REGIONS,
+				     .feature_level = LEVEL_LOWEST,
 				     .partitions = PARTITIONS,
 				     .node_count = SPREAD_NODES,
 				     .nodes = f->nodes,
