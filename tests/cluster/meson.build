@@ -20,8 +20,6 @@ kvd_preload = shared_module('kvd_preload', 'preload.c', include_directories: roo
   c_args: '-U_FILE_OFFSET_BITS', override_options: ['b_sanitize=none'])
 
 # The same server as the releases before and after this one, as far as a cluster of both can tell.
-kvd_first = executable('kvd_first', '../../server/main.c', 'release_first.c', include_directories: root_inc, dependencies: server_dep,
-  install: false)
 kvd_next = executable('kvd_next', '../../server/main.c', 'release_next.c', include_directories: root_inc, dependencies: server_dep,
   install: false)
 kvd_before = executable('kvd_before', '../../server/main.c', 'release_before.c', include_directories: root_inc, dependencies: server_dep,
