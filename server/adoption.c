@@ -130,7 +130,8 @@ static enum kv_status call_roll(const struct config *config, const struct uuid *
 		status = loop_init(&call->loop, err);
 
 	if (status == KV_OK) {
-		call->hello = (struct msg_hello){.proto_min = release.proto_min,
+		call->hello = (struct msg_hello){.kind = HELLO_PEER,
+						 .proto_min = release.proto_min,
 						 .proto_max = release.proto_max,
 						 .features = release_features(),
 						 .node = *self,
