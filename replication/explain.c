@@ -255,7 +255,7 @@ static void look(struct node_core *core, struct explain *e, enum disk_table tabl
 
 static void look_for_held(struct node_core *core, struct explain *e)
 {
-	if (core->self == NODE_NONE || core->map->desc.feature_level < FEATURE_HELD)
+	if (core->self == NODE_NONE)
 		return;
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct explain_read *read = &e->reads[e->reads_out++];

@@ -73,7 +73,6 @@ static void on_heartbeat(struct node_core *core, node_id from, const struct msg 
 
 	watermark_hear(core, from, &m->heartbeat.watermark);
 	if (detector_is_announcement(m)) {
-		detector_announced(core, from, m);
 		if (!m->reply)
 			watermark_pass_on(core, from);
 		return;

@@ -103,18 +103,12 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 }
 
 /** M asks for more than one reply. Only writes and defaults may ignore that. */
-static enum kv_status check_replies(const struct node_core *core, const struct msg *m, const char **ret_text)
+static enum kv_status check_replies(const struct msg *m, const char **ret_text)
 {
 	const struct msg_request *r = &m->request;
 	KV_ASSERT(replies_are_several(r->replies));
 
-	/* A node of an earlier release would serve the forwarded read from one replica. */
-	if (request_takes_replies(m)) {
-		*ret_text = FEATURE_REFUSAL("replies needs", FEATURE_REPLIES);
-		return core->map->desc.feature_level >= FEATURE_REPLIES ? KV_OK : KV_UNSUPPORTED;
-	}
-
-	if (r->replies_open || opcode_has(m->opcode, IS_WRITE))
+	if (request_takes_replies(m) || r->replies_open || opcode_has(m->opcode, IS_WRITE))
 		return KV_OK;
 
 	if (r->level > LEVEL_EVENTUAL || r->available)
@@ -126,26 +120,17 @@ static enum kv_status check_replies(const struct node_core *core, const struct m
 	return KV_INVALID;
 }
 
-static enum kv_status check_update(const struct node_core *core, const struct msg *m, const char **ret_text)
+static enum kv_status check_update(const struct msg *m, const char **ret_text)
 {
-	if (core->map->desc.feature_level < FEATURE_UPDATE) {
-		*ret_text = FEATURE_REFUSAL("this operation needs", FEATURE_UPDATE);
-		return KV_UNSUPPORTED;
-	}
 	*ret_text = write_update_flaw(&m->request);
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
 /** M, which has ACKS_ANY, is a client's. The replicas rely on what the node that forwards it has checked. */
-static enum kv_status check_any(const struct node_core *core, const struct msg *m, const char **ret_text)
+static enum kv_status check_any(const struct msg *m, const char **ret_text)
 {
 	*ret_text = "only nodes may mark a request with acks=any as forwarded";
-	if (m->request.forwarded)
-		return KV_INVALID;
-	if (core->map->desc.feature_level >= FEATURE_HELD)
-		return KV_OK;
-	*ret_text = FEATURE_REFUSAL("acks=any needs", FEATURE_HELD);
-	return KV_UNSUPPORTED;
+	return m->request.forwarded ? KV_INVALID : KV_OK;
 }
 
 /** A write that its holder hands over has passed the policy and the limits of its time (held/landing.h). So has a HOLD, on the Redis port. */
@@ -154,9 +139,6 @@ static enum kv_status check_landing(const struct node_core *core, const struct m
 	*ret_text = "a standby takes no held writes";
 	if (core->catalog->standby.active)
 		return KV_REFUSED;
-	*ret_text = "the node has not heard of the cluster's feature level yet; try again shortly";
-	if (!policy_is_any(m) && core->map->desc.feature_level < FEATURE_MERGE)
-		return KV_NOT_READY;
 	enum kv_status status = level_check(&m->request, m->opcode, ret_text);
 	return status == KV_OK ? check_strong(m, /* is_landing= */ true, ret_text) : status;
 }
@@ -190,9 +172,9 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
 	if (status == KV_OK && replies_are_several(r->replies))
-		status = check_replies(core, m, ret_text);
+		status = check_replies(m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
-		status = check_update(core, m, ret_text);
+		status = check_update(m, ret_text);
 	if (status != KV_OK)
 		return status;
 	if (op_is_page(m->opcode)) {
@@ -214,8 +196,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		return KV_CORRUPT;
 	}
 	return write_check_type(write_action(m->opcode, r), r->type,
-				slice_of(r->value.data, r->value.size - compared), core->map->desc.feature_level,
-				ret_text);
+				slice_of(r->value.data, r->value.size - compared), ret_text);
 }
 
 /** Whether the core may take work on now. */
@@ -528,7 +509,7 @@ static void handle_operation(struct node_core *core, const struct arrival *a, co
 	if (status == KV_OK)
 		status = is_landing ? check_landing(core, m, &text) : check_request(core, m, &text);
 	if (status == KV_OK && m->request.acks == ACKS_ANY && a->from == NODE_NONE)
-		status = check_any(core, m, &text);
+		status = check_any(m, &text);
 	if (status == KV_OK && (acks_need_regions(m->request.acks) || m->request.replies == REPLIES_LOCAL))
 		status = local_admit(core, &m, &completed, &text);
 	if (status != KV_OK) {

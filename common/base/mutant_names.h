@@ -141,7 +141,6 @@
 	X(deriveroot, "a node that is cut off holds a change of a large collection or a queue")                    \
 	X(derivequorum, "a node that has a quorum for other keys evaluates a command by itself")                   \
 	X(derivedoubt, "a command whose try is in doubt is evaluated again by the node itself")                    \
-	X(deriveledger, "a derived write that loses is kept in the ledger only if it is the older one")            \
 	X(mergeadds, "held increments count as a field that was set")                                              \
 	X(mergemarks, "a held write that is sent again lands again")                                               \
 	X(mergefreeze, "a held write still changes after it was sent")                                             \

@@ -287,9 +287,8 @@ void census_asked(struct node_core *core, uint64_t client, const struct msg *m, 
 	struct census_askers *w = &core->census->waiting;
 	KV_ASSERT(core->config.shard == 0);
 	bool ready = core->map && core->catalog;
-	/* Either holds while nodes of 0.1.0 may be running. */
-	bool unnamed = ready && (m->opcode == OP_CENSUS ? core->map->desc.feature_level < FEATURE_CATALOG
-							: core->catalog->bucket_count == 0);
+	/* Only named buckets have a usage. */
+	bool unnamed = ready && m->opcode != OP_CENSUS && core->catalog->bucket_count == 0;
 	if (ready && !unnamed && w->client_count < CENSUS_CLIENTS_MAX) {
 		w->clients[w->client_count].client = client;
 		w->clients[w->client_count].opcode = m->opcode;

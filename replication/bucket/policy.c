@@ -69,12 +69,7 @@ static bool inherits_acks(const struct bucket_policy *policy, const struct msg *
 	if (!opcode_has(m->opcode, IS_WRITE) || level == LEVEL_STRONG)
 		return false;
 
-	/* A released client that cannot read the bucket's acks sends its own default, which looks like a choice. This only adds to it. */
-	const struct msg_request *r = &m->request;
-	if (r->acks == ACKS_ONE && !r->forwarded && r->defaults != defaults_echo(r->defaults))
-		return true;
-
-	return r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
+	return m->request.acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
 }
 
 static bool inherits_available(const struct bucket_policy *policy, const struct msg *m)
@@ -114,7 +109,7 @@ static bool inherits_replies(const struct bucket_policy *policy, const struct ms
 	if (r->large == LARGE_PAGES && r->value.size > 0)
 		return false;
 
-	/* An earlier client sends the same SCAN whether or not it wants this node's own copy. */
+	/* Without this, a SCAN asks for this node's own copy. */
 	if (m->opcode == OP_SCAN && !r->replies_open)
 		return false;
 
@@ -205,16 +200,10 @@ static bool has_stale_defaults(const struct bucket_policy *policy, const struct 
 	return defaults_echo(r->defaults) != defaults_echo(pack(policy));
 }
 
-static bool is_promoted(const struct node_core *core, const struct bucket_policy *policy, const struct msg *m)
+static bool is_promoted(const struct bucket_policy *policy, const struct msg *m)
 {
-	if (!policy->promotes)
-		return false;
-
 	/* No write may be bounded, and a promotion would hide that mistake. */
-	if (request_level(m) == LEVEL_BOUNDED)
-		return false;
-
-	return core->map && core->map->desc.feature_level >= FEATURE_DATABASES;
+	return policy->promotes && request_level(m) != LEVEL_BOUNDED;
 }
 
 /** *M is a completed write below level strong. */
@@ -232,7 +221,7 @@ static enum kv_status admit_weak_write(const struct node_core *core, const struc
 	}
 
 	/* Programs that wrote to the bucket before it required strong writes go on working. */
-	if (is_promoted(core, policy, *m)) {
+	if (is_promoted(policy, *m)) {
 		*m = promote(*m, copy);
 		return KV_OK;
 	}
@@ -292,7 +281,7 @@ void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write
 	const struct bucket_policy *policy = policy_of(core, bucket);
 	struct msg_update *u = &w->update;
 	KV_ASSERT(u->action != 0);
-	bool never = w->ttl_ms == TTL_MS_MAX && core->map->desc.feature_level >= FEATURE_TTL_NEVER;
+	bool never = w->ttl_ms == TTL_MS_MAX;
 	bool by_default = w->ttl_ms == 0 && policy && policy->ttl_ms != 0;
 	if ((!never && !by_default) || write_deletes(w))
 		return;

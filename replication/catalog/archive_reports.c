@@ -177,9 +177,6 @@ static enum kv_status check(const struct node_core *core, const struct msg_archi
 	*ret_text = CATALOG_UNKNOWN_TEXT;
 	if (!core->map || !c || ((c->archive.active || c->standby.active) && !core->archive_reports->loaded))
 		return KV_NOT_READY;
-	*ret_text = ARCHIVE_LEVEL_TEXT;
-	if (core->map->desc.feature_level < FEATURE_ARCHIVE)
-		return KV_UNSUPPORTED;
 	*ret_text = "this node does not know that request about the archive; upgrade it";
 	if (asked->work < ARCHIVE_INFO || asked->work >= ARCHIVE_WORKS)
 		return KV_INVALID;

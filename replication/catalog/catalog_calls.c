@@ -157,14 +157,8 @@ static void call_run(struct node_core *core, struct catalog_call *call, const st
 	call->version = 0;
 	struct error err = {0};
 	bool lists = call->opcode == OP_CATALOG_LIST;
-	if (!lists && core->map->desc.feature_level < FEATURE_CATALOG) {
-		(void)error_set(&err, KV_REFUSED,
-				FEATURE_REFUSAL("named buckets, users and roles need", FEATURE_CATALOG));
-	} else if (!lists && core->map->desc.feature_level < FEATURE_ARCHIVE &&
-		   catalog_change_is_archival(c, &call->change)) {
-		(void)error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
-	} else if (!lists && standby_admit_change(c, call->change.kind, call->standby_token, &err) == KV_OK &&
-		   catalog_check(c, &call->change, &err) == KV_OK) {
+	if (!lists && standby_admit_change(c, call->change.kind, call->standby_token, &err) == KV_OK &&
+	    catalog_check(c, &call->change, &err) == KV_OK) {
 		call_propose(core, call, c);
 		return;
 	}
@@ -284,31 +278,6 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 		return core->catalog ? KV_OK : error_set(err, KV_NOT_READY, "%s", CATALOG_UNKNOWN_TEXT);
 	if (core->catalog_calls->count >= CATALOG_CALLS_MAX)
 		return error_set(err, KV_OVERLOADED, "too many requests about the catalog are waiting; try again");
-	if (changes && m->catalog_change.change.kind == CATALOG_USER_REHASH &&
-	    core->map->desc.feature_level < FEATURE_REHASH)
-		return error_set(err, KV_UNSUPPORTED,
-				 FEATURE_REFUSAL("hashing a password again needs", FEATURE_REHASH));
-	if (changes && m->catalog_change.change.kind == CATALOG_USER_ROTATE &&
-	    core->map->desc.feature_level < FEATURE_ROTATE)
-		return error_set(err, KV_UNSUPPORTED,
-				 FEATURE_REFUSAL("keeping the old password needs", FEATURE_ROTATE));
-	if (changes && m->catalog_change.change.kind == CATALOG_RESTORE &&
-	    core->map->desc.feature_level < FEATURE_RESTORE)
-		return error_set(err, KV_UNSUPPORTED,
-				 FEATURE_REFUSAL("recording a restore needs", FEATURE_RESTORE));
-	if (changes && m->catalog_change.change.policy.available &&
-	    core->map->desc.feature_level < FEATURE_AVAILABLE)
-		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("available needs", FEATURE_AVAILABLE));
-	if (changes && m->catalog_change.change.policy.acks == ACKS_ANY &&
-	    core->map->desc.feature_level < FEATURE_HELD)
-		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("acks=any needs", FEATURE_HELD));
-	if (changes && acks_need_regions(m->catalog_change.change.policy.acks) &&
-	    core->map->desc.feature_level < FEATURE_REGIONS)
-		return error_set(err, KV_UNSUPPORTED,
-				 FEATURE_REFUSAL("the quorums local and each need", FEATURE_REGIONS));
-	if (changes && catalog_change_has_replies(&m->catalog_change.change) &&
-	    core->map->desc.feature_level < FEATURE_REPLIES)
-		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("replies needs", FEATURE_REPLIES));
 	if (changes && m->catalog_change.password.size > 0)
 		return error_set(err, KV_UNSUPPORTED, "this node cannot hash passwords");
 	return changes ? catalog_change_check(&m->catalog_change.change, err) : KV_OK;
@@ -321,7 +290,7 @@ static void keep_change(struct node_core *core, struct catalog_call *call, const
 	if (change->kind == CATALOG_USER_ROTATE) /* logins are checked by the machine's clock */
 		timed.bound = hlc_from_wall_us(core->now.wall_us - setback_offset_ms(core) * USEC_PER_MSEC);
 	if (change->kind == CATALOG_STANDBY_BEGIN)
-		timed.fields = call->standby_token != 0 && core->map->desc.feature_level >= FEATURE_RESTORE;
+		timed.fields = call->standby_token != 0;
 	catalog_change_encode(&timed, core_span(core, core_next_id(core)), &call->bytes);
 	struct reader r = reader_of(buf_slice(&call->bytes));
 	bool whole = catalog_change_decode(&r, &call->change, &call->id);

@@ -15,7 +15,6 @@ static void decided(struct node_core *core, void *owner, enum map_verdict verdic
 static void propose(struct node_core *core, const struct catalog *c, uint32_t number)
 {
 	const struct catalog_change change = {.kind = CATALOG_SPARE, .number = number};
-	KV_ASSERT(core->map->desc.feature_level >= FEATURE_SPARE);
 	if (!map_register_is_busy(core) && !membership_is_busy(core) && catalog_check(c, &change, NULL) == KV_OK)
 		catalog_propose(core, &change, decided);
 }
@@ -24,8 +23,7 @@ void catalog_spare_tick(struct node_core *core)
 {
 	struct catalog_spare *s = core->catalog_spare;
 	const struct map_desc *map = &core->map->desc;
-	if (core->config.shard != 0 || map->feature_level < FEATURE_SPARE || core->self == NODE_NONE ||
-	    map->nodes[core->self].state == NODE_REMOVED)
+	if (core->config.shard != 0 || core->self == NODE_NONE || map->nodes[core->self].state == NODE_REMOVED)
 		return;
 	const struct catalog *c = catalog_copy_current(core);
 	if (!c)

@@ -60,7 +60,7 @@ static bool may_begin(struct node_core *core, const struct catalog *c)
 	const struct catalog_view *v = core->catalog_view;
 	const struct map_desc *map = &core->map->desc;
 	bool behind = c->version < map->catalog_version;
-	if (!v->restarted || map->feature_level < FEATURE_CATALOG)
+	if (!v->restarted)
 		return !behind;
 	uint32_t nodes = 1, heard = 1;
 	for (node_id i = 0; i < map->node_count; i++) {

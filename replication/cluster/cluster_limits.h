@@ -27,7 +27,7 @@
 #define JOIN_RETRY_US        (1 * USEC_PER_SEC)
 #define JOIN_REACH_US        (3 * USEC_PER_SEC) /* a node that is to be added can be reached by then */
 #define MOVES_NARROW_MAX     8u                 /* partitions that move into a node at a time, and out of it */
-#define MOVES_WIDE_MAX       32u   /* the same from FEATURE_WIDE_MOVES on, in a map with many partitions */
+#define MOVES_WIDE_MAX       32u                /* the same in a map with many partitions */
 #define PLAN_DEADLINE_MS     3000u /* the newest map is known by then, or whoever asked for a plan hears why not */
 #define TOKEN_TTL_DEFAULT_MS (3600u * 1000u)
 #define TOKEN_TTL_MAX_MS     (7u * 24u * 3600u * 1000u) /* whoever finds a token may join with it */

@@ -126,9 +126,6 @@ static bool choose_voters(struct map_draft *d, const struct driver_view *view)
 
 uint32_t driver_moves_max(const struct map_desc *map)
 {
-	/* An older node works on MOVES_NARROW_MAX moves, and would leave the others without their new replica. */
-	if (map->feature_level < FEATURE_WIDE_MOVES)
-		return MOVES_NARROW_MAX;
 	/* A partition that moves needs two quorums, so fewer move at a time where each holds more of the keys. */
 	uint32_t share = MAX(map->partitions / (PARTITIONS_DEFAULT / MOVES_WIDE_MAX), MOVES_NARROW_MAX);
 	return MIN(MIN(share, MOVES_WIDE_MAX), MOVE_LIST_MAX / map->node_count);

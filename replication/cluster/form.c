@@ -168,12 +168,6 @@ struct map_node form_describe_self(const struct node_core *core, node_id index)
 				 .features = core->config.features};
 }
 
-struct map_settings form_own_settings(const struct node_core *core)
-{
-	return (struct map_settings){.deletes_keep_ms = core->config.gc_grace_ms,
-				     .value_size_max = core->config.value_size_max};
-}
-
 static void form_check_complete(struct node_core *core);
 
 static struct form *form_new(struct node_core *core, const struct msg_cluster_init *in, usec_t arrived_us)
@@ -303,7 +297,7 @@ static uint32_t common_level(const struct form *f)
 static void add_catalog(struct node_core *core, struct map_desc *first, struct buf *out)
 {
 	struct catalog_change change = {.kind = CATALOG_SPARE};
-	if (first->feature_level >= FEATURE_SPARE && core->config.keeps_spare) {
+	if (core->config.keeps_spare) {
 		change.number = catalog_pick_number(rng_next(&core->rng));
 		change.bound = 1;
 	}
@@ -341,14 +335,13 @@ static void form_save(struct node_core *core)
 	}
 	for (uint32_t p = 0; p < f->partitions; p++)
 		epochs[p] = 1;
-	if (desc.feature_level >= FEATURE_SETTINGS) {
-		desc.settings = form_own_settings(core);
-		if (core->config.new_value_size_max != 0)
-			desc.settings.value_size_max = core->config.new_value_size_max;
-	}
-	if (has_first_admin(core) && desc.feature_level < FEATURE_FIRST_ADMIN) {
+	desc.settings = (struct map_settings){.deletes_keep_ms = core->config.gc_grace_ms,
+					      .value_size_max = core->config.value_size_max};
+	if (core->config.new_value_size_max != 0)
+		desc.settings.value_size_max = core->config.new_value_size_max;
+	if (desc.feature_level < LEVEL_LOWEST) {
 		form_fail(core, KV_REFUSED,
-			  "a node's version is too old for auth.initial_password_file; upgrade it");
+			  "a node runs a release that is too old to run beside this one; upgrade it");
 		return;
 	}
 	CLEANUP(buf_release) struct buf change = BUF_INIT;

@@ -33,9 +33,6 @@ void form_map_acked(struct node_core *core, node_id from, const struct msg *m);
 /** What this node says of itself to whoever admits it to a cluster as number INDEX. Slices live as long as the core. */
 struct map_node form_describe_self(const struct node_core *core, node_id index);
 
-/** For a map that has no settings yet: this node's own. */
-struct map_settings form_own_settings(const struct node_core *core);
-
 /** A map is durable and in force. */
 void form_map_saved(struct node_core *core);
 

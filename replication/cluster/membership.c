@@ -426,7 +426,7 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	c->order.region = keep(c, in->region);
 	c->order.epoch = in->epoch;
 	c->order.at_once = in->at_once;
-	c->order.settings = in->kind == CHANGE_FINALIZE ? form_own_settings(core) : in->settings;
+	c->order.settings = in->settings;
 	if (in->kind == CHANGE_TOKEN)
 		make_token(core, c, in->ttl_ms);
 	if (in->kind == NODE_ADD)

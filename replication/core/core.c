@@ -264,7 +264,7 @@ bool core_flush_is_due(const struct node_core *core, enum value_type type, struc
 
 bool core_allows_pages(const struct node_core *core, uint32_t bucket)
 {
-	if (!core->catalog || !core->map || core->map->desc.feature_level < FEATURE_PAGES)
+	if (!core->catalog || !core->map)
 		return false;
 	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
 	return named && named->policy.strong_writes && named->bound != 0;
@@ -317,8 +317,7 @@ struct place core_locate(const struct node_core *core, struct slice key)
 
 bool core_merges(const struct node_core *core, uint32_t bucket)
 {
-	if (!core->catalog || core->catalog->bucket_count == 0 || !core->map ||
-	    core->map->desc.feature_level < FEATURE_MERGE)
+	if (!core->catalog || core->catalog->bucket_count == 0 || !core->map)
 		return false;
 	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
 	return named && named->policy.strong_writes &&

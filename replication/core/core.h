@@ -229,7 +229,7 @@ uint32_t core_page_size(const struct node_core *core);
 /** True if VALUE should be converted to pages, or is a root that should be flushed. */
 bool core_flush_is_due(const struct node_core *core, enum value_type type, struct slice value);
 
-/** True if the feature level and the policy of BUCKET allow pages. */
+/** True if the policy of BUCKET allows pages. */
 bool core_allows_pages(const struct node_core *core, uint32_t bucket);
 
 /** coll_key.room for BUCKET: not 0 if its plain collections get pages. */

@@ -562,18 +562,16 @@ static void start_due(struct node_core *core)
 
 void expiry_tick(struct node_core *core)
 {
-	/* Below that level a ballot could displace an eventual write. */
-	if (core->map->desc.feature_level < FEATURE_RESCUE || !core->catalog || !trusts_clock(core))
+	if (!core->catalog || !trusts_clock(core))
 		return;
 	if (!core->feed->expiry.of)
 		begin_survey(core, /* review_ms= */ 0);
-	if (core->due->of && !core->feed->expiry.lapsed)
+	if (!core->feed->expiry.lapsed)
 		core->feed->expiry.lapsed = lazy_tombstones_new(core);
 	renew_rounds(core);
 	if (due_may_expire(core, hlc_ms(core_clock(core))))
 		core->feed->expiry.walk_looks = core->due->count / core->config.shard_count + 1;
 	survey_some(core);
 	start_due(core);
-	if (core->feed->expiry.lapsed)
-		lazy_tombstones_tick(core, core->feed->expiry.lapsed);
+	lazy_tombstones_tick(core, core->feed->expiry.lapsed);
 }

@@ -196,10 +196,6 @@ enum kv_status feed_admit(const struct node_core *core, uint32_t bucket, const c
 		*ret_text = "the node is not part of a cluster yet; run 'kvctl cluster init'";
 		return KV_NOT_READY;
 	}
-	if (core->map->desc.feature_level < FEATURE_WATCH) {
-		*ret_text = FEATURE_REFUSAL("watching and waiting need", FEATURE_WATCH);
-		return KV_UNSUPPORTED;
-	}
 	if (!core->catalog) {
 		*ret_text = CATALOG_UNKNOWN_TEXT;
 		return KV_NOT_READY;

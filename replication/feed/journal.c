@@ -175,7 +175,7 @@ static bool is_newcomer(const struct node_core *core)
 struct journal *journal_open(struct node_core *core, uint64_t bucket)
 {
 	struct journals *all = &core->feed->journals;
-	KV_ASSERT(all->loaded && core->map->desc.feature_level >= FEATURE_WATCH);
+	KV_ASSERT(all->loaded);
 	struct journal *j = journal_find(core, bucket);
 	if (j || all->active.count >= FEED_JOURNALS_MAX)
 		return j;
@@ -269,9 +269,8 @@ void journals_set_map(struct node_core *core)
 		return;
 	all->began = true;
 	all->began_us = core->now.mono_us;
-	/* Only a node that has run at this feature level can have rows. */
-	core->feed_loading =
-		core->boot_map && core->map->desc.feature_level >= FEATURE_WATCH && core->boot_limit != 0;
+	/* Only a node that has run before can have rows. */
+	core->feed_loading = core->boot_map && core->boot_limit != 0;
 	all->loaded = !core->feed_loading;
 	if (core->feed_loading)
 		load_page(core, slice_str(state_prefix));

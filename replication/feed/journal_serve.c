@@ -143,8 +143,8 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 	struct journal_askers *all = &core->feed->askers;
 	const struct msg_feed *f = &m->feed;
 	/* A position counts only once the clock's durable limit stands for it. */
-	if (!core->feed->journals.loaded || core->map->desc.feature_level < FEATURE_WATCH ||
-	    core->clock.limit <= core->boot_limit || core_is_dropped(core, (uint32_t)f->bucket))
+	if (!core->feed->journals.loaded || core->clock.limit <= core->boot_limit ||
+	    core_is_dropped(core, (uint32_t)f->bucket))
 		return;
 	struct journal *j = journal_open(core, f->bucket);
 	if (!j)

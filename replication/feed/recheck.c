@@ -163,7 +163,7 @@ bool recheck_start(struct node_core *core, struct recheck *r, uint32_t bucket, s
 	KV_ASSERT(!recheck_is_running(r));
 	const struct place place = core_locate(core, key);
 	struct sources sources = {0};
-	if (core->map->desc.feature_level < FEATURE_READ_MANY || !find_sources(core, &place, &sources))
+	if (!find_sources(core, &place, &sources))
 		return false;
 	struct recheck_batch *b = batch_for(core, &sources);
 	*r = (struct recheck){.place = &b->members[b->count++], .version = version, .done = done};

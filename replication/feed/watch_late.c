@@ -76,8 +76,7 @@ bool watch_late_skips(struct node_core *core, struct watch *w, struct slice key,
 	struct cursor_late late = w->late;
 	/* Replicas that had no record note nothing when a ballot says so. */
 	bool noted = !version_equal(version, version_floor(version.hlc)) && !version_is_none(version);
-	if (core->map->desc.feature_level < FEATURE_WATCH_LATE || !noted || result->expired || w->unreplicated ||
-	    w->mark || MUTANT(feedrepeat))
+	if (!noted || result->expired || w->unreplicated || w->mark || MUTANT(feedrepeat))
 		return false;
 	const struct row row = core_locate(core, key).row;
 	uint16_t partition = core_locate(core, key).partition;

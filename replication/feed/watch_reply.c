@@ -97,7 +97,7 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 	}
 	if (w->mark)
 		c.marked_epoch = archive_mark_epoch(w);
-	else if (core->map->desc.feature_level >= FEATURE_WATCH_LATE || w->late.until != 0)
+	else
 		c.late = w->late;
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	cursor_encode(&c, &bytes);

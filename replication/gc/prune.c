@@ -72,11 +72,6 @@ static uint32_t drops_so_far(const struct node_core *core)
 
 /* ---- the stored tally ---- */
 
-static bool stores_tallies(const struct node_core *core)
-{
-	return core->map->desc.feature_level >= FEATURE_DUE_TALLY;
-}
-
 static struct disk_key tally_key(const struct pruner *p)
 {
 	static const uint8_t name[] = {DUE_TALLY};
@@ -90,7 +85,7 @@ static void store_tally(struct node_core *core, struct pruner *p)
 	struct prune_tally *t = &p->tallies[p->at];
 	bool is_large = t->rows >= PRUNE_STORED_ROWS_MIN;
 	KV_ASSERT(t->is_known);
-	if (!stores_tallies(core) || (!is_large && t->stored_rows == 0))
+	if (!is_large && t->stored_rows == 0)
 		return;
 
 	struct disk_put put = {.key = tally_key(p), .remove = !is_large};
@@ -123,8 +118,6 @@ static void on_tally(struct node_core *core, void *owner, const struct disk_read
 static void load_tally(struct node_core *core, struct pruner *p)
 {
 	p->tallies[p->at].is_loaded = true;
-	if (!stores_tallies(core))
-		return;
 
 	const struct disk_key key = tally_key(p);
 	p->awaits_disk = true;
@@ -326,7 +319,7 @@ static struct pruner *pruner_new(const struct node_core *core)
 
 void prune_tick(struct node_core *core, usec_t interval_us)
 {
-	if (!core->due->of || core->disk.state.exhausted)
+	if (core->disk.state.exhausted)
 		return;
 	if (!core->gc->pruner)
 		core->gc->pruner = pruner_new(core);

@@ -36,10 +36,8 @@ struct take {
 	bool receipt_wanted, asked_available;
 	bool in_doubt;                 /* an earlier try may take effect */
 	bool replaces, replaces_value; /* an earlier held write, and one that has a value */
-	bool wants_copy;               /* it has yet to read this node's copy, for one of the next two */
-	bool may_share;                /* it is blind and at level available (model/derived.h) */
+	bool wants_copy;               /* it has yet to read this node's copy, for the next field */
 	uint32_t covered;              /* see held_entry */
-	struct version shared;
 	enum msg_hold hold;
 	struct derivation derivation;
 	usec_t read_us; /* its read began no earlier */
@@ -189,11 +187,8 @@ static void on_copy(struct node_core *core, void *owner, const struct disk_read 
 	struct take *t = owner;
 	struct blob *bytes = read->found ? blob_new(read->value) : NULL;
 	struct record copy;
-	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK) {
-		t->shared = t->may_share ? derived_shared_origin(&copy) : VERSION_NONE;
-		if (core->map->desc.feature_level >= FEATURE_MERGE && !record_hidden(&copy, detector_time(core)))
-			t->covered = held_store_quota_bytes(t->use.of, &copy);
-	}
+	if (bytes && record_decode(blob_slice(bytes), &copy) == KV_OK && !record_hidden(&copy, detector_time(core)))
+		t->covered = held_store_quota_bytes(t->use.of, &copy);
 	blob_unref(bytes);
 	on_opened(core, &t->use);
 }
@@ -227,10 +222,7 @@ static void count_if_lost(struct node_core *core, const struct take *t, const st
 	const struct disk_key key = {
 		.partition = k->partition, .leaf = k->leaf, .bucket = k->bucket, .key = blob_slice(k->key)};
 	core->stats.held_conflicts++;
-	if (core->map->desc.feature_level >= FEATURE_MERGE)
-		losers_keep(core, &key, &row->rec, row->base, d->origin, LEDGER_BASE_CHANGED);
-	else if (core_holds_whole(core, k->partition))
-		ledger_add_late(core, &key, &row->rec, &(struct record){.org = d->origin}, LEDGER_BASE_CHANGED);
+	losers_keep(core, &key, &row->rec, row->base, d->origin, LEDGER_BASE_CHANGED);
 }
 
 /** Stores T unless ROW is later, or T only checks. */
@@ -283,8 +275,6 @@ static void on_opened(struct node_core *core, struct held_use *use)
 	}
 	if (t->hold != HOLD_NONE && !derive(core, t, &row))
 		return;
-	if (!row.merges && derived_shares(&t->rec, &row, t->shared))
-		set_write(t, &(struct held_write){.rec = t->rec, .shared = t->shared});
 	t->replaces = use->of->bytes != NULL;
 	t->replaces_value = !record_hidden(&row.rec, detector_time(core));
 	enum kv_status status = row.merges ? join_merging(core, t, &text) : store(core, t, &row, &text);
@@ -324,11 +314,9 @@ static struct take *take_new(struct node_core *core, const struct op *op, bool i
 			   .seen = op->session_wanted ? version_max(op->session.seen, rec.org) : VERSION_NONE,
 			   .receipt_wanted = op->receipt_wanted,
 			   .asked_available = op->asked_available,
-			   .may_share = op->any.available && op_may_meet_locks(core, op) &&
-					core->map->desc.feature_level < FEATURE_MERGE,
 			   .in_doubt = in_doubt || op->sent_before};
 	record_reread(blob_slice(bytes), /* left_out= */ 0, &t->rec);
-	t->wants_copy = (t->may_share || quota_is_set(core, op->bucket)) && core_holds_whole(core, op->partition);
+	t->wants_copy = quota_is_set(core, op->bucket) && core_holds_whole(core, op->partition);
 	ilist_push_back(&core->held_takes->list, &t->link);
 	timer_set(core, &t->deadline, op->any.deadline_us, on_deadline);
 	return t;
@@ -345,7 +333,6 @@ static bool hold(struct node_core *core, const struct op *op, bool in_doubt)
 void held_take_derived(struct node_core *core, struct op *op, const struct msg_request *r)
 {
 	KV_ASSERT(op->any.may_hold && r->hold != HOLD_NONE && !op->sent_before);
-	KV_ASSERT(core->map->desc.feature_level >= FEATURE_AVAILABLE);
 	struct take *t = take_new(core, op, /* in_doubt= */ false);
 	op->any.may_hold = false;
 	if (t) {
@@ -353,7 +340,6 @@ void held_take_derived(struct node_core *core, struct op *op, const struct msg_r
 		op->answered = true; /* by T */
 		core->op_count--;
 		t->hold = r->hold;
-		t->may_share &= r->local.is_blind && t->hold != HOLD_CHECK;
 		t->read_us = op->started_us - MIN(op->started_us, ago_us);
 		t->derivation = (struct derivation){.has_read = r->has_expected,
 						    .found_value = r->local.read_value,

@@ -10,7 +10,7 @@
  *
  *   held.h             the first try, holding, and what reads are shown
  *   holder.h           level available: who serves a key without a quorum; holder_write.h evaluates
- *   model/merge.h      how those writes land; model/derived.h has the rules of feature level 7
+ *   model/merge.h      how those writes land; model/derived.h has the rules where they do not merge
  *   held_store.h       the rows on disk
  *   landing.h          handing over; op/paxos/op_land.h is the replica's half
  *   held_gate.h        requests on keys that this node may hold

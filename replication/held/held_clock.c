@@ -23,7 +23,7 @@ static struct held_window window_now(const struct node_core *core)
 	uint64_t wall_ms = core->now.wall_us / USEC_PER_MSEC, true_ms = hlc_ms(detector_time(core));
 	const struct detector *d = core->detector;
 	uint64_t ms = MAX(MAX(wall_ms - MIN(wall_ms, true_ms), setback_wait_ms(core)), d->set_back_ms);
-	if (ms <= MAX_DRIFT_MS || core->map->desc.feature_level < FEATURE_AVAILABLE || MUTANT(heldclock))
+	if (ms <= MAX_DRIFT_MS || MUTANT(heldclock))
 		return (struct held_window){0};
 
 	hlc_t until = MAX(core_clock(core), hlc_from_ms(wall_ms + d->set_back_ms));
@@ -182,8 +182,8 @@ void held_clock_date(const struct node_core *core, struct held_clock *clock, con
 	widen(&lead->window, window_now(core));
 
 	/* Nobody knows when the times of such a row arrived. */
-	bool is_from_lower_level = before->count > 0 && before->writes[0].arrival_count == 0;
-	if (is_from_lower_level || core->map->desc.feature_level < FEATURE_HELD_ARRIVALS || MUTANT(heldclock))
+	bool lacks_arrivals = before->count > 0 && before->writes[0].arrival_count == 0;
+	if (lacks_arrivals || MUTANT(heldclock))
 		return;
 
 	for (struct held_write *w = e->writes; w != e->writes + e->count; w++) {

@@ -373,8 +373,7 @@ static void on_opened_to_write(struct node_core *core, struct held_use *use)
 static bool overtakes(const struct node_core *core, const struct msg *m)
 {
 	return (m->opcode == OP_PUT || m->opcode == OP_DEL) && m->request.acks == ACKS_ANY &&
-	       !m->request.local.derived && core->map->desc.feature_level >= FEATURE_AVAILABLE &&
-	       isolation_has_quorum(core, core_locate(core, m->request.key).partition);
+	       !m->request.local.derived && isolation_has_quorum(core, core_locate(core, m->request.key).partition);
 }
 
 /* ---- the entrance ---- */

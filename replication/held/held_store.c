@@ -22,8 +22,6 @@ static struct disk_put sum_put(struct node_core *core, uint16_t partition)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
 	struct slice charges = buf_slice(&core->held_store->charges[partition].entries);
-	if (core->map->desc.feature_level < FEATURE_MERGE)
-		charges.size = 0;
 
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
 	if (sum->count > 0)
@@ -138,7 +136,7 @@ static struct blob *dated_row(struct node_core *core, const struct held_key *k, 
 void held_store_set(struct node_core *core, struct held_key *k, const struct held_entry *e)
 {
 	struct blob *bytes = e->count > 0 ? dated_row(core, k, *e) : NULL;
-	KV_ASSERT(k->loaded && k->users > 0 && core->map->desc.feature_level >= FEATURE_HELD);
+	KV_ASSERT(k->loaded && k->users > 0);
 	pin(core->held_store, k);
 	account(core, k, -1);
 	blob_unref(k->bytes);
@@ -314,7 +312,7 @@ void held_store_close(struct node_core *core, struct held_use *use)
 bool held_store_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor)
 {
 	const struct held_sum *sum = &core->held_store->sums[partition];
-	bool may_merge = core->map->desc.feature_level >= FEATURE_MERGE && !MUTANT(mergepurge);
+	bool may_merge = !MUTANT(mergepurge);
 	return core->held_store->loading ||
 	       (sum->count > 0 && (may_merge || sum->oldest <= floor.hlc) && !MUTANT(heldpurge));
 }
@@ -397,7 +395,7 @@ void held_store_init(struct node_core *core)
 {
 	ilist_init(&core->held_store->syncing);
 	ilist_init(&core->held_store->pinned);
-	core->held_store->loading = core->boot_map && core->boot_map->desc.feature_level >= FEATURE_HELD;
+	core->held_store->loading = core->boot_map != NULL;
 }
 
 void held_store_set_map(struct node_core *core)

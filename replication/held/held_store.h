@@ -2,8 +2,8 @@
 /**
  * The held writes of one core on disk (held.h): one row for each key (model/held_row.h), and one summary row for each partition
  * that has any. The summary is "held_sum/" and the partition (u16, big-endian), with the three numbers of struct held_sum (u64,
- * little-endian), and then the three of its window, if it has one. From FEATURE_MERGE on, a tally (model/tally.h) of what the
- * rows add to buckets with a quota may follow those. From FEATURE_HELD_ARRIVALS on, it ends with its periods (model/clock_periods.h).
+ * little-endian), and then the three of its window, if it has one. A tally (model/tally.h) of what the
+ * rows add to buckets with a quota may follow those. It ends with its periods (model/clock_periods.h), unless it was stored before feature level 10.
  * A row and its summary change in one batch, so a start reads only the summaries, however many writes are held.
  *
  * A key is in memory only while it is in use. A user that changes it stays until that is durable, because a read of the disk does not

@@ -58,8 +58,7 @@ static void return_value(const struct holder_key *key, struct slice value)
 static struct held_coalescing_context context_of(const struct holder_key *key)
 {
 	struct node_core *core = key->core;
-	struct held_coalescing_context context = {
-		.copy = key->copy, .detailed = core->map->desc.feature_level >= FEATURE_MERGE_DETAILS};
+	struct held_coalescing_context context = {.copy = key->copy};
 	if (core_holds_whole(core, key->k->partition))
 		context.seal = slots_floors(core->slots, key->k->partition)->seal.hlc;
 	return context;

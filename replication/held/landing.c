@@ -104,7 +104,7 @@ static void settle(struct node_core *core, struct held_key *k, const struct msg_
 		core->stats.dropped_buckets[core->stats.held_dropped++ % DROPPED_BUCKETS_KEPT] = k->bucket;
 	core->stats.held_conflicts += lost && !dropped;
 	const struct record loser = merge_loser(w, detector_time(core));
-	if (lost && core->map->desc.feature_level >= FEATURE_MERGE)
+	if (lost)
 		losers_keep(core, &key, &loser, w->base, result->version,
 			    dropped ? LEDGER_LATE : LEDGER_BASE_CHANGED);
 	held_store_set_first(core, k, NULL);

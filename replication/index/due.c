@@ -21,7 +21,7 @@ void due_set_map(struct node_core *core)
 {
 	struct due *d = core->due;
 	d->settled = false;
-	if (d->of || core->map->desc.feature_level < FEATURE_DUE)
+	if (d->of)
 		return;
 	d->count = core->map->desc.partitions;
 	d->of = xcalloc(d->count, sizeof *d->of);
@@ -68,7 +68,7 @@ void due_note_row(struct node_core *core, uint16_t partition, struct due_time at
 bool due_may_expire(struct node_core *core, uint64_t now_ms)
 {
 	struct due *d = core->due;
-	if (!d->of || d->soonest_ms > now_ms)
+	if (d->soonest_ms > now_ms)
 		return false;
 	d->soonest_ms = DUE_NEVER;
 	for (uint32_t p = core->config.shard; p < d->count; p += core->config.shard_count) {
@@ -347,9 +347,6 @@ static bool is_timeless(const struct record *rec)
 void due_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	     const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	if (!core->due->of)
-		return;
-
 	struct due_partition *p = &core->due->of[key->partition];
 	if (p->state == DUE_EMPTY) {
 		p->state = DUE_COMPLETE;

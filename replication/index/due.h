@@ -61,7 +61,7 @@ struct due_partition {
 };
 
 struct due {
-	struct due_partition *of; /* for each partition; NULL below FEATURE_DUE */
+	struct due_partition *of; /* for each partition; NULL until the core has a map */
 	uint32_t count;
 	uint64_t soonest_ms;       /* no complete partition has an earlier first_ms of DUE_EXPIRY */
 	uint64_t visited_ms;       /* no later row has been visited, whatever the clock says now */

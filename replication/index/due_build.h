@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Gives rows in the due index (due.h) to records that lack them: those from before FEATURE_DUE, and those whose index was lost or damaged.
+ * Gives rows in the due index (due.h) to records that lack them: those stored before feature level 8, and those whose index was lost or damaged.
  *
  * Every write maintains the index, so one pass over a partition completes it. A page may show a record that has been replaced since. Its
  * row is then either one too many, or the one that the successor relies on. Each page's rows are written in one batch with the position,

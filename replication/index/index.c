@@ -12,22 +12,20 @@ enum { ROW_VALUE_SIZE = 4 };
 
 bool index_covers(const struct node_core *core, uint32_t bucket)
 {
-	if (!index_is_kept(core))
-		return false;
 	const struct catalog *c = core->catalog_stored;
 	const struct catalog_bucket *named = c && c->bucket_count > 0 ? catalog_bucket_numbered(c, bucket) : NULL;
 	return !named || !named->policy.no_index;
 }
 
 /** False if KEY never gets a row, so that nothing removes one either. */
-static bool may_have_row(const struct node_core *core, uint32_t bucket, struct slice key)
+static bool may_have_row(uint32_t bucket, struct slice key)
 {
-	return index_is_kept(core) && stored_rules_of_key(bucket, key)->show != SHOW_NEVER;
+	return stored_rules_of_key(bucket, key)->show != SHOW_NEVER;
 }
 
 bool index_covers_key(const struct node_core *core, uint32_t bucket, struct slice key)
 {
-	if (!may_have_row(core, bucket, key))
+	if (!may_have_row(bucket, key))
 		return false;
 
 	/* The pages of collections have rows in any bucket, by which the sweeper finds them. */
@@ -36,7 +34,7 @@ bool index_covers_key(const struct node_core *core, uint32_t bucket, struct slic
 
 struct disk_put index_row(struct node_core *core, const struct disk_key *key, bool remove)
 {
-	KV_ASSERT(key->table == DISK_DATA && index_is_kept(core));
+	KV_ASSERT(key->table == DISK_DATA);
 	struct disk_put put = {.key = {.table = DISK_INDEX, .bucket = key->bucket, .key = key->key},
 			       .remove = remove};
 	if (remove)
@@ -57,7 +55,7 @@ static bool has_row(const struct record *rec)
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	if (!may_have_row(core, key->bucket, key->key))
+	if (!may_have_row(key->bucket, key->key))
 		return;
 	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
 	bool appears =
@@ -71,7 +69,7 @@ void index_unlist(struct node_core *core, const struct disk_key *key, const stru
 		  struct version deleted)
 {
 	bool gone = version_is_none(here->ver) || (!record_may_exist(here) && version_equal(here->org, deleted));
-	if (!index_is_kept(core) || !(gone || MUTANT(unlistany)))
+	if (!gone && !MUTANT(unlistany))
 		return;
 	struct disk_put put = index_row(core, key, /* remove= */ true);
 	core_write(core, &put, 1);

@@ -25,12 +25,6 @@
 /** Puts that index_put may add. */
 #define INDEX_PUTS_MAX 1u
 
-/** True if the cluster's feature level lets nodes write the index. */
-static inline bool index_is_kept(const struct node_core *core)
-{
-	return core->map->desc.feature_level >= FEATURE_RANGE;
-}
-
 /** True if keys of BUCKET get rows, as far as this core knows. A bucket that has lost this never regains it. */
 bool index_covers(const struct node_core *core, uint32_t bucket);
 

@@ -126,7 +126,7 @@ static void index_build_scan_done(struct node_core *core, void *owner, const str
 void index_build_tick(struct node_core *core)
 {
 	struct index_build *b = core->index_build;
-	if (b->stage == INDEX_COMPLETE || b->reading || !index_is_kept(core))
+	if (b->stage == INDEX_COMPLETE || b->reading)
 		return;
 	if (b->stage == INDEX_UNKNOWN)
 		read_build_row(core, complete_key());

@@ -2,7 +2,7 @@
 /**
  * Builds the key index for the records that were stored before feature level 3, or that a salvage has kept.
  *
- * From that level on every write maintains the index (index.h), so one pass over the records completes it. Each core
+ * Every write maintains the index (index.h), so one pass over the records completes it. Each core
  * reads its own partitions, a page a tick, and writes the page's rows in one batch with its position. It resumes there
  * after a restart. Positions are stored by the number of cores, so a build starts over if that number changes.
  *

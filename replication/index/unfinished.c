@@ -98,12 +98,6 @@ void unfinished_begin(struct node_core *core, const struct disk_key *key, struct
 {
 	struct unfinished_journal *j = &core->due->journal;
 
-	/* The node may be rolled back to a release that knows only the rows. */
-	if (core->map->desc.feature_level < FEATURE_UNFINISHED_JOURNAL) {
-		puts[(*count)++] = row_of(core, key, /* remove= */ false);
-		return;
-	}
-
 	const struct unfinished_place place = {journal_id(core), j->entries++};
 	if (place.number == 0) {
 		j->began_us = core->now.mono_us;

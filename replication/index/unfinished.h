@@ -4,7 +4,7 @@
  *
  * The problem: a lock lasts for milliseconds, and only a restart reads its row. Adding and removing those were half of a transaction's rows.
  *
- * So from FEATURE_UNFINISHED_JOURNAL on, a key that becomes unfinished is appended to its core's journal, in the batch of its record. A group
+ * So a key that becomes unfinished is appended to its core's journal, in the batch of its record. A group
  * commit makes one row of all its entries, and finishing the key writes nothing. A journal is closed when it is large or old: the keys
  * that are still open get their rows, and it is removed. The host does the same with the journals that it finds before the cores start
  * (server/disk/unfinished_replay.h), so a core never reads one, and the number of cores may change.

@@ -32,7 +32,7 @@ static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
 	return b->policy.strong_writes && b->bound == 0;
 }
 
-/** From FEATURE_DATABASES on, databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
+/** Databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
 enum { DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-database15" };
 
 /**
@@ -67,7 +67,7 @@ struct archive_state {
 struct standby_state {
 	uint32_t token; /* counts its writers */
 	bool active;
-	bool exclusive; /* only its writer may change the catalog. Writers of release 0.3.0 send no token with such changes */
+	bool exclusive; /* only its writer may change the catalog. Not set if the standby began without a token */
 	uint32_t first; /* the token of the first writer for this source */
 	struct slice source;
 };

@@ -74,7 +74,6 @@ static bool get_bool(struct reader *r)
 	return value == 1;
 }
 
-/* BIT_AVAILABLE is written from FEATURE_AVAILABLE on, and the three bits of replies from FEATURE_REPLIES on. */
 enum { BIT_STRONG_WRITES = 1, BIT_NO_INDEX = 2, BIT_AVAILABLE = 4, BITS_REPLIES_AT = 3, BITS_ALL = 63 };
 
 _Static_assert(REPLIES_LAST << BITS_REPLIES_AT <= BITS_ALL, "replies fit their bits");

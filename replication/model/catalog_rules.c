@@ -11,17 +11,11 @@ static bool is_admin_role(struct slice name) { return slice_equal(name, slice_st
 
 static bool is_backup_role(struct slice name) { return slice_equal(name, slice_str(ROLE_BACKUP)); }
 
-/** Earlier releases have no role backup, so a catalog may have its own. */
+/** A catalog from before feature level 4 may have a role backup of its own. */
 static bool is_built_in(const struct catalog *c, struct slice name)
 {
 	return is_admin_role(name) || slice_equal(name, slice_str(ROLE_MONITOR)) ||
 	       (is_backup_role(name) && !catalog_role_named(c, name));
-}
-
-bool catalog_change_is_archival(const struct catalog *c, const struct catalog_change *ch)
-{
-	return catalog_kind_is_archival(ch->kind) ||
-	       (ch->kind == CATALOG_USER_GRANT && is_backup_role(ch->role) && is_built_in(c, ch->role));
 }
 
 /* ---- the change by itself ---- */

@@ -27,9 +27,6 @@ enum kv_status catalog_change_check(const struct catalog_change *change, struct 
  */
 enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *change, struct error *err);
 
-/** True if CHANGE, applied to C, needs FEATURE_ARCHIVE. */
-bool catalog_change_is_archival(const struct catalog *c, const struct catalog_change *change);
-
 /** The next version, with one reference for the caller. NULL if CHANGE does not pass catalog_check. */
 const struct catalog *catalog_apply(const struct catalog *c, const struct catalog_change *change, uint64_t id);
 

@@ -24,9 +24,6 @@ static enum kv_status check_sizes(const struct map_desc *d, struct error *err)
 	if (d->replicas_staged != 0 && !is_valid_size(d, d->replicas_staged))
 		return error_set(err, KV_INVALID, "the staged replication factor is %u: must be odd and at most %u",
 				 d->replicas_staged, REPLICAS_MAX);
-	if ((d->resizing || d->replicas_staged != 0) && d->feature_level < FEATURE_SHAPE)
-		return error_set(err, KV_INVALID, "a change of the replication factor needs feature level %u",
-				 FEATURE_SHAPE);
 	if (d->node_count < d->replicas || d->node_count > NODES_MAX)
 		return error_set(err, KV_INVALID,
 				 "the node count is %u: must be from the replication factor, %u, to %u",
@@ -81,9 +78,8 @@ static enum kv_status check_regions(const struct map_desc *d, struct error *err)
 	}
 	if (d->region_count == 0)
 		return KV_OK;
-	if (d->region_count > REGIONS_MAX || d->feature_level < FEATURE_REGIONS)
-		return error_set(err, KV_INVALID, "a map has at most %u regions, from feature level %u",
-				 REGIONS_MAX, FEATURE_REGIONS);
+	if (d->region_count > REGIONS_MAX)
+		return error_set(err, KV_INVALID, "a map has at most %u regions", REGIONS_MAX);
 
 	uint32_t replicas = 0, replicas_next = 0;
 	bool is_staged = false;
@@ -242,9 +238,6 @@ enum kv_status cluster_map_check_next(const struct map_desc *present, const stru
 		return error_set(err, KV_WRONG_CLUSTER, "the map belongs to another cluster");
 	if (present->partitions != next->partitions)
 		return error_set(err, KV_INVALID, "the partition count of a cluster cannot change");
-	if (present->replicas != next->replicas && next->feature_level < FEATURE_SHAPE)
-		return error_set(err, KV_INVALID, "a change of the replication factor needs feature level %u",
-				 FEATURE_SHAPE);
 	/* A node that had missed a finalize has raised its own map, and then learns the one that the others have. */
 	if (next->feature_level < present->feature_level && present->feature_level != LEVEL_ADOPTED)
 		return error_set(err, KV_INVALID, "the feature level cannot decrease");

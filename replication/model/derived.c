@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/derived.h"
 
-#include "base/decimal.h"
 #include "base/mutant.h"
 
 bool derivation_is_current(const struct derivation *d, const struct held_write *row)
@@ -41,24 +40,6 @@ struct held_write derivation_make(const struct derivation *d, const struct held_
 	}
 	end_if_expired(&w.rec);
 	return w;
-}
-
-/* A counter is no shared value, because its delete would erase the increments of the others. */
-struct version derived_shared_origin(const struct record *copy)
-{
-	int64_t number;
-	bool may_be_session = copy->type == VALUE_HASH || copy->type == VALUE_SET ||
-			      (copy->type == VALUE_STRING && !decimal_parse(copy->value, &number));
-	return copy->expires_ms != 0 && may_be_session ? copy->org : VERSION_NONE;
-}
-
-/* What follows this node's own delete is a new value. */
-bool derived_shares(const struct record *rec, const struct held_write *row, struct version shared)
-{
-	bool goes_on = !version_is_none(row->shared) || !held_write_is_timed(row);
-	bool is_new = !version_is_none(row->rec.org) && (row->rec.tombstone || !goes_on);
-	return !version_is_none(shared) && version_less(shared, rec->org) &&
-	       (!is_new || (rec->tombstone && held_write_is_undated(row)));
 }
 
 /* ---- Landing ---- */

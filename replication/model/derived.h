@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Derived writes: the rules of level available where held writes do not merge (merge.h). That is at feature level 7, for the rows that
- * it has left, and in buckets without strong writes.
+ * Derived writes: the rules of level available where held writes do not merge (merge.h). That is in buckets without strong
+ * writes, and for the rows that feature level 7 has left.
  *
  * The problem: last-write-wins would let an HSET revive a session that was deleted elsewhere, and an increment of a stale 5 replace a
  * million. So a derived write keeps the origin that it read, its base, and lands only if the key has had no other write since. This is
@@ -13,7 +13,7 @@
  * Derived writes that build on each other form a chain, which is one row. They share their base, their version and their request ID.
  * A chain that begins with a blind write has that as its base.
  *
- * Only level 7 knows *shared* values: those with a TTL, such as sessions, in a bucket with strong writes. A put of one yields to a delete
+ * Only rows of level 7 have *shared* values: those with a TTL, such as sessions, in a bucket with strong writes. A put of one yields to a delete
  * that it has not seen. A delete takes the time at which its node reaches a quorum again, and is then *dated*.
  *
  * The Redis port evaluates the command, and sends the result as a PUT or DEL with msg_local.derived. The functions here are pure.
@@ -37,12 +37,6 @@ bool derivation_is_current(const struct derivation *d, const struct held_write *
 
 /** The write that replaces ROW. REC is the result of the command as a blind write, and the result points into it. */
 struct held_write derivation_make(const struct derivation *d, const struct held_write *row, struct record rec);
-
-/** The origin of COPY, the holder's own record, if that is a shared value. Otherwise none. */
-struct version derived_shared_origin(const struct record *copy);
-
-/** True if the blind write REC, which replaces ROW, goes on with the value whose origin is SHARED. */
-bool derived_shares(const struct record *rec, const struct held_write *row, struct version shared);
 
 /** True if W has yet to take the time at which its node reaches a quorum. */
 static inline bool held_write_is_undated(const struct held_write *w)

@@ -44,7 +44,7 @@ static struct held_write *open_write(struct held_entry *e, const struct held_coa
 		*first = (struct held_write){.rec = first->rec};
 
 	struct held_write w = begin_write(e->count > 0 ? &first->rec : c->copy, now);
-	w.detailed = c->detailed;
+	w.detailed = true;
 	w.seal = c->seal;
 
 	/* If the others lack that TTL, they have not sent PERSIST. */

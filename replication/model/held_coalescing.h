@@ -18,7 +18,6 @@
 struct held_coalescing_context {
 	const struct record *copy; /* its replica's, without a lock. NULL if it has none, or the key has a row */
 	hlc_t seal;                /* of its replica; 0 if it has none */
-	bool detailed;             /* the cluster has FEATURE_MERGE_DETAILS */
 	bool has_unsure_ttl;       /* the copy has got its first TTL from a write that ended in doubt */
 };
 

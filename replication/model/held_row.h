@@ -4,13 +4,13 @@
  *
  *   "held/" | partition u16 | leaf u16 | bucket u32 | key
  *
- * The numbers are big-endian, so these rows have the order of the data. Rows are written from FEATURE_HELD on.
+ * The numbers are big-endian, so these rows have the order of the data.
  *
  * The value of a plain put or delete is the record of an eventual write (record.h), whose version is its origin. A derived write
  * (derived.h) has a record too. Its `result` is the sum of 1 if it is derived, 2 if its value is shared and 4 if it is dated. Its
  * `lin_floor` is the shared origin, or else its base.
  *
- * From FEATURE_MERGE on, the value may instead be an entry, little-endian:
+ * The value may instead be an entry, little-endian:
  *
  *    0  u8   format, 128
  *    1  u8   1 if the first write is frozen; then two zero bytes
@@ -22,10 +22,10 @@
  * flags and the type of the change, and enum held_read. Then come the size of the value (u32), the version, origin and base
  * (16 each), and the expiry, value hash, read digest, born, first, put, deleted and seal (8 each).
  *
- * From FEATURE_MERGE_DETAILS on, the head may begin with 130 instead. It then goes on with the expiry that was read, the time of the touch
+ * The head of a write that was begun from feature level 9 on begins with 130 instead. It then goes on with the expiry that was read, the time of the touch
  * and its expiry (8 each), and the size (u32) and type (u8) of the cleared notes, which lie between the value and the other notes.
  *
- * From FEATURE_HELD_ARRIVALS on, a new row is an entry of format 131. Its bytes 2 and 3 count the arrivals of the two writes, which
+ * A row that was begun from feature level 10 on is an entry of format 131. Its bytes 2 and 3 count the arrivals of the two writes, which
  * follow the last write: the time and the arrival (8 each) and the period (u32).
  */
 #ifndef KV_REPLICATION_MODEL_HELD_ROW_H
@@ -74,7 +74,7 @@ struct held_write {
 	hlc_t put, deleted;   /* the times of HELD_PUTS and HELD_DELETES; 0: there is none */
 	hlc_t seal;           /* of the holder's replica at the read; 0 if it had none */
 
-	bool detailed; /* it was begun with FEATURE_MERGE_DETAILS; otherwise the next fields are not stored */
+	bool detailed; /* it was begun from feature level 9 on; otherwise the next fields are not stored */
 	uint64_t read_expires_ms;   /* of the value that was read; 0: it had no TTL */
 	hlc_t touched;              /* when it last chose an expiry; 0: never, or a delete has followed */
 	uint64_t chosen_expires_ms; /* that expiry, which the result lacks if its last item was removed since */
@@ -85,7 +85,7 @@ struct held_write {
 	struct version shared; /* the origin of the shared value; none if there is none */
 	bool dated;
 
-	uint8_t arrival_count; /* 0 on the wire, and in a row that was begun below FEATURE_HELD_ARRIVALS */
+	uint8_t arrival_count; /* 0 on the wire, and in a row that was begun below feature level 10 */
 	struct held_arrival arrivals[HELD_TIMES_MAX];
 };
 

@@ -26,7 +26,7 @@ struct record_life life_of(const struct record *rec);
 
 /**
  * A bit of `set`: the writes since that put have only touched the value. Without it, a held put or delete could not tell a later EXPIRE,
- * which it overrides, from a later APPEND, which it must not erase. It is stored from FEATURE_MERGE_DETAILS on.
+ * which it overrides, from a later APPEND, which it must not erase. Records from before feature level 9 lack it.
  */
 #define LIFE_SET_INTACT (UINT64_C(1) << 63)
 

@@ -21,7 +21,7 @@ bool tenure_is_open(const struct map_desc *map, node_id index)
 {
 	if (index >= map->node_count)
 		return index < NODES_MAX;
-	if (map->feature_level < FEATURE_TENURE || map->nodes[index].state != NODE_REMOVED)
+	if (map->nodes[index].state != NODE_REMOVED)
 		return false;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		if (map->nodes[i].state == NODE_STAGED && map->nodes[i].replaces == index)

@@ -98,7 +98,7 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 
 /**
  * One byte holds the type, in its lowest bit whether the write deletes, and in its highest whether the value is a delta. The manner lies
- * between them, from FEATURE_MERGE on.
+ * between them.
  */
 enum { WRITE_MANNER_SHIFT = 1, WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
 

@@ -8,7 +8,7 @@
  * ABORTED rules out the attempts up to one, and leaves later ones open. DECIDED names the one attempt that counts, and holds
  * its response and its writes. FINISHED has dropped the writes, because every key has them.
  *
- * From FEATURE_TXN_LINKS on, a record that is absent or ABORTED may become LINKED. It has then voted for an attempt, as a participant
+ * A record that is absent or ABORTED may become LINKED. It has then voted for an attempt, as a participant
  * of two-phase commit does, and the record of its parent decides. There are two kinds (tests/model/link.cc):
  *
  *   a part     holds some writes of a transaction that is too large for one record. The locks of those keys name the part

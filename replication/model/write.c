@@ -102,35 +102,17 @@ const char *write_update_flaw(const struct msg_request *r)
 	return NULL;
 }
 
-/** As coll_level_flaw. It reads the operand only if the cluster lacks a feature. */
-static const char *level_flaw(enum update_action action, enum value_type type, struct slice operand, uint64_t level)
-{
-	if (!coll_level_flaw(UINT32_MAX, level))
-		return NULL;
-	if (type == VALUE_STREAM)
-		return coll_level_flaw(stream_has_state(operand) ? COLL_GROUPS : COLL_STREAM, level);
-	bool is_command = action == UPDATE_COLLECTION && !coll_operand_flaw(operand);
-	return is_command ? coll_level_flaw(coll_operand_flags(operand), level) : NULL;
-}
-
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
-				uint64_t feature_level, const char **ret_text)
+				const char **ret_text)
 {
-	if (feature_level < FEATURE_TYPES && (type != VALUE_STRING || action == UPDATE_COLLECTION)) {
-		*ret_text = WRITE_TYPES_LEVEL_TEXT;
-		return KV_UNSUPPORTED;
-	}
-	if ((*ret_text = level_flaw(action, type, operand, feature_level)))
-		return KV_UNSUPPORTED;
+	*ret_text = NULL;
 	if (type == VALUE_STRING)
 		return KV_OK;
 	if (!value_type_is_known(type))
 		*ret_text = "this version does not know the type of the value";
 	else if (action != UPDATE_SET)
 		*ret_text = "only a write that replaces the whole value takes a type";
-	else if (feature_level >= FEATURE_PAGES && root_of(type, operand).tree != 0)
-		*ret_text = NULL;
-	else
+	else if (root_of(type, operand).tree == 0)
 		*ret_text = coll_flaw(type, operand);
 	return *ret_text ? KV_INVALID : KV_OK;
 }
@@ -167,10 +149,7 @@ bool write_is_recoverable(const struct write *w)
 
 /* ---- conditions ---- */
 
-/*
- * The texts of the conditions that do not hold, or NULL. `kvctl verify` of released versions looks in them for "absent" and
- * "fencing token", so these words appear exactly when they are the reason.
- */
+/* The texts of the conditions that do not hold, or NULL. */
 
 static const char *broken_on_absent(const struct write *w)
 {

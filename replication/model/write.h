@@ -31,8 +31,6 @@ struct write {
 	bool basic;
 };
 
-#define WRITE_TYPES_LEVEL_TEXT FEATURE_REFUSAL("collections need", FEATURE_TYPES)
-
 #define WRITE_OLD_ROOT_TEXT "the collection has changed since it was read"
 
 /** Room for a 64-bit number as text. */
@@ -81,12 +79,9 @@ void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, s
 /** Why the UPDATE request R is invalid, or NULL. Static storage. */
 const char *write_update_flaw(const struct msg_request *r);
 
-/**
- * KV_OK if a write with ACTION may store OPERAND as a value of TYPE in a cluster at FEATURE_LEVEL. Otherwise KV_INVALID or
- * KV_UNSUPPORTED, and the reason in static storage.
- */
+/** KV_OK if a write with ACTION may store OPERAND as a value of TYPE. Otherwise KV_INVALID, and the reason in static storage. */
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
-				uint64_t feature_level, const char **ret_text);
+				const char **ret_text);
 
 /** What the request R with OPCODE does to the value; 0 if it writes nothing. */
 enum update_action write_action(uint16_t opcode, const struct msg_request *r);

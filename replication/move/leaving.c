@@ -266,10 +266,6 @@ static void rewind_cursor(struct leaving *l)
  */
 static void remove_range(struct node_core *core)
 {
-	if (!index_is_kept(core)) {
-		drop_range(core);
-		return;
-	}
 	rewind_cursor(core->leaving);
 	read_rows(core, LEAVING_UNLISTING, INDEX_BATCH_ROWS);
 }

@@ -66,23 +66,7 @@ enum kv_status local_admit(struct node_core *core, const struct msg **m, struct 
 {
 	const struct cluster_map *map = core->map;
 	const struct msg_request *r = &(*m)->request;
-	bool is_local = request_is_local(*m);
-	bool needs_each = r->acks == ACKS_EACH && opcode_has((*m)->opcode, IS_WRITE);
-
-	/* A node of an earlier release would refuse the forwarded request as malformed, whether or not the value applies to it. */
-	if (map->desc.feature_level < FEATURE_REGIONS) {
-		*ret_text = FEATURE_REFUSAL("the quorums local and each need", FEATURE_REGIONS);
-		if (is_local || needs_each)
-			return KV_UNSUPPORTED;
-
-		*copy = **m;
-		copy->request.acks = acks_need_regions(r->acks) ? ACKS_DEFAULT : r->acks;
-		copy->request.replies = r->replies == REPLIES_LOCAL ? REPLIES_MAJORITY : r->replies;
-		*m = copy;
-		return KV_OK;
-	}
-
-	if (!is_local || map->desc.region_count == 0)
+	if (!request_is_local(*m) || map->desc.region_count == 0)
 		return KV_OK;
 
 	if (r->region == 0) {

@@ -16,7 +16,7 @@
 
 /**
  * Checks *M, which names ACKS_LOCAL, ACKS_EACH or REPLIES_LOCAL. A local request that names no region gets this node's: *M is then
- * COPY. KV_UNSUPPORTED or KV_INVALID with the reason in *RET_TEXT.
+ * COPY. KV_INVALID with the reason in *RET_TEXT.
  */
 enum kv_status local_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text);
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/op.h"
 
-#include "base/feature.h"
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "proto/request_facts.h"
@@ -621,9 +620,6 @@ bool op_ends_without_room(struct node_core *core, struct op *op, size_t size)
 /** This node's replica, at POSITION, has not confirmed the write. */
 static bool own_copy_needs_hint(const struct node_core *core, const struct op *op, uint32_t position)
 {
-	if (core->map->desc.feature_level < FEATURE_OWN_HINTS)
-		return false;
-
 	/* It may have shown the write in another round, as is common on a contended key. */
 	const struct op_reply *shown = &op->replies[position];
 	return !shown->valid || version_less(shown->ver, op->version);

@@ -27,8 +27,7 @@ static int choose(struct node_core *core, const struct op *op)
 /** This node may repeat a write that it passes on, and that retry has to wait for the end of the direct window. */
 static void shorten_window(const struct node_core *core, struct op *op)
 {
-	if (op->retry || op->t0 == 0 || op->level != LEVEL_STRONG ||
-	    core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
+	if (op->retry || op->t0 == 0 || op->level != LEVEL_STRONG)
 		return;
 
 	/* The write could miss a short window, and a put would then lose its single round. */
@@ -138,13 +137,8 @@ static void forward_on_answer(struct node_core *core, struct op *op, uint32_t po
 	op->relayed = true;
 	retry_response_restore(core, op, reply);
 
-	bool is_repeat = op->class == &op_forward_class && op->paxos.attempt_open;
-	if (is_repeat) /* the first replica may have applied it */
+	if (op->class == &op_forward_class && op->paxos.attempt_open) /* the first replica may have applied it */
 		reply->result.in_doubt |= status_class(m->result.status) != STATUS_DONE;
-
-	/* Libraries up to 0.10.0 repeat an eventual write in doubt only after this status. */
-	if (is_repeat && op->level != LEVEL_STRONG && status_class(m->result.status) == STATUS_RETRY)
-		reply->result.status = KV_IN_DOUBT;
 
 	op_answer(core, op, reply);
 	op_free(core, op);

@@ -27,8 +27,6 @@ static bool may_sweep(const struct node_core *core, uint32_t bucket)
 static void send_report(struct node_core *core, node_id to, uint32_t bucket, uint64_t tree)
 {
 	uint8_t key[PAGE_KEY_SIZE];
-	if (core->map->desc.feature_level < FEATURE_PAGE_REPAIR)
-		return;
 	struct msg *m = core_msg(core, OP_SWEEP, core_next_id(core), /* reply= */ false);
 	m->replica = (struct msg_replica){
 		.bucket = bucket, .key = actions_copy_slice(core->out, page_key_make(tree, PAGE_ANCHOR, key))};

@@ -107,7 +107,7 @@ uint32_t detector_lane_count(const struct node_core *core, uint32_t shards)
 	return count;
 }
 
-/** Every release answers a heartbeat only if its `core` is its `shard`, so a lane passes for a further core of this node. */
+/** A node answers a heartbeat only if its `core` is its `shard`, so a lane passes for a further core of this node. */
 static void ask_other_lanes(struct node_core *core, node_id to)
 {
 	uint32_t count = detector_lane_count(core, core->detector->peers[to].shards);
@@ -126,28 +126,18 @@ void detector_ping(struct node_core *core, node_id node)
 	send_heartbeat(core, node, core->config.shard, core->detector->drained);
 }
 
-/** No release answers a heartbeat for another SHARD than its `core` in the regular way. */
-static void send_report(struct node_core *core, node_id to, uint32_t shard)
-{
-	KV_ASSERT(shard != core->config.shard);
-	struct msg *m = heartbeat_for(core, shard);
-	m->heartbeat.drained = core->detector->drained;
-	core_send(core, to, m);
-}
-
 void detector_announce(struct node_core *core, node_id node)
 {
 	KV_ASSERT(core->config.shard == 0);
-	const struct peer *p = &core->detector->peers[node];
-	if (p->shards <= 1) {
+	if (core->detector->peers[node].shards <= 1) {
 		detector_ping(core, node);
 		return;
 	}
 
-	/* The number is above every lane, and routes the answer to shard 0. */
-	send_report(core, node, PARTITIONS_MAX * core->config.shard_count);
-	for (uint32_t shard = 1; !p->passes_on && shard <= p->shards; shard++)
-		send_report(core, node, shard);
+	/* The number is above every lane. */
+	struct msg *m = heartbeat_for(core, PARTITIONS_MAX * core->config.shard_count);
+	m->heartbeat.drained = core->detector->drained;
+	core_send(core, node, m);
 }
 
 static void send_heartbeats(struct node_core *core, bool drained)
@@ -254,7 +244,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation, usec_t now_us)
 	p->one_read = (struct one_read_peer){0};
 	p->starting_cores = p->building_cores = 0;
 	p->drained_cores = 0;
-	p->drained = p->stopping = p->passes_on = false;
+	p->drained = p->stopping = false;
 }
 
 /** Only while it leaves: other cores than the first report no more once it stays, and what they said last is no word for later. */
@@ -298,24 +288,6 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	if (shards != p->shards && detector_lane_count(core, shards) > 1)
 		core->detector->ping_us = core->now.mono_us;
 	p->shards = shards;
-}
-
-void detector_announced(struct node_core *core, node_id from, const struct msg *m)
-{
-	KV_ASSERT(detector_is_announcement(m));
-	struct peer *p = peer_of(core, from);
-	if (!p)
-		return;
-
-	if (m->reply) {
-		p->passes_on |= m->heartbeat.incarnation == p->incarnation;
-		return;
-	}
-
-	struct msg *reply = core_msg(core, OP_HEARTBEAT, m->id, /* reply= */ true);
-	reply->shard = m->shard;
-	fill(core, &reply->heartbeat);
-	core_send(core, from, reply);
 }
 
 struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m)
@@ -573,7 +545,7 @@ static bool is_one_way(const struct node_core *core, node_id node)
 bool detector_others_may_hold(const struct node_core *core)
 {
 	const struct map_desc *map = &core->map->desc;
-	for (uint32_t i = 0; i < map->node_count && map->feature_level >= FEATURE_HELD; i++) {
+	for (uint32_t i = 0; i < map->node_count; i++) {
 		const struct peer *p = &core->detector->peers[map->nodes[i].index];
 		bool has_said = p->holds_nothing && core->now.mono_us < p->heard_us + 2 * PING_INTERVAL_US;
 		if (p->known && map->nodes[i].state != NODE_STAGED && !has_said)

@@ -79,7 +79,6 @@ struct peer {
 	uint64_t building_cores; /* bits: they are building their Merkle trees or their key index */
 	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
 	bool stopping;           /* this process of it is about to shut down, or has */
-	bool passes_on;          /* this process of it has answered an announcement */
 	bool holds_nothing;      /* as of its last answer */
 	bool has_bad_link;       /* to any of its peers; only reports of health use it */
 	bool starting_answer;    /* nor does the one that answered last */
@@ -126,17 +125,11 @@ uint32_t detector_lane_count(const struct node_core *core, uint32_t shards);
 /** Sends NODE a heartbeat before its time. */
 void detector_ping(struct node_core *core, node_id node);
 
-/**
- * On shard 0: brings this node's watermark to all shards of NODE now. An *announcement* is one heartbeat, which the receiving shard answers
- * and passes on. Release 0.10.0 does neither, so until NODE has answered, each of its shards gets a heartbeat too.
- */
+/** On shard 0: brings this node's watermark to all shards of NODE now. An *announcement* is one heartbeat, which its receiver passes on. */
 void detector_announce(struct node_core *core, node_id node);
 
-/** True if the heartbeat M is an announcement, or the answer to one. */
+/** True if the heartbeat M is an announcement, or the answer that release 0.11.0 gives to one. */
 static inline bool detector_is_announcement(const struct msg *m) { return m->shard >= PARTITIONS_MAX; }
-
-/** FROM has sent such an M. Answers it, if it is no answer. */
-void detector_announced(struct node_core *core, node_id from, const struct msg *m);
 
 /** A heartbeat of FROM: returns the reply, in which the caller sets drained and stored_hlc, or NULL if none is due. */
 MUST_USE struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m);
@@ -190,7 +183,7 @@ bool detector_is_stalled(const struct node_core *core, node_id node);
 /** True if a quorum should not depend on the peer NODE: it is starting, its disk has stalled, or it was not heard just now. */
 bool detector_is_unsure(const struct node_core *core, node_id node);
 
-/** True unless every other member has just said that it has no held write. A silent node and an older release may have some. */
+/** True unless every other member has just said that it has no held write. A silent node may have some. */
 bool detector_others_may_hold(const struct node_core *core);
 
 /** True if NODE's disk (of this node too) is so full that it stores no record that grows. */

@@ -4,7 +4,7 @@
  *
  * The secret. Digests are keyed, and only nodes may know the key. Each node draws one at its start and adopts any older one that it hears
  * of. So the cluster agrees without storing anything, and a restart does not outdate the others' digests. Safety needs no agreement:
- * under different keys only empty leaves have equal digests. A node without a secret, such as one of 0.7.0, gets no offers.
+ * under different keys only empty leaves have equal digests. A node without a secret gets no offers.
  *
  * Trust. Once a node has found a wrong offer, all nodes do without offers until that one restarts or is removed.
  *

@@ -14,10 +14,7 @@ static bool is_peer(const struct node_core *core, node_id node)
 	return found && found->state != NODE_REMOVED;
 }
 
-static bool is_enabled(const struct node_core *core)
-{
-	return core->map && core->self != NODE_NONE && core->map->desc.feature_level >= FEATURE_PROGRESS_MARKS;
-}
+static bool is_enabled(const struct node_core *core) { return core->map && core->self != NODE_NONE; }
 
 static bool is_from_member(const struct node_core *core, const struct msg_hello *hello)
 {
@@ -305,7 +302,6 @@ enum revert_verdict revert_detector_judge(struct revert_detector *w, const struc
 	struct progress_marks marks = is_from_member(core, hello) ? hello->marks : (struct progress_marks){0};
 	bool accuses = COVER_IF(revert_detector_disputes(w, core, hello, err), witness_self_reverted);
 	bool refuses = reply && hello->status != KV_OK;
-	/* Below the feature level this node may have been reverted to before the upgrade, or the mark is false. */
 	if (reply && is_enabled(core) && is_from_member(core, hello)) {
 		w->nodes[hello->index].accuses = accuses;
 		if (accuses && (!refuses || is_accused_by_majority(w, core)))

@@ -60,8 +60,7 @@ void map_draft_init(struct map_draft *d, const struct map_desc *from)
 		draft_copy(d, from->nodes, from->node_count * sizeof d->nodes[0], NODES_MAX * sizeof d->nodes[0]);
 	for (struct map_node *node = d->nodes; node < d->nodes + from->node_count; node++) {
 		copy_texts(d, node);
-		if (node->state == NODE_REMOVED && node->removed_epoch == 0 &&
-		    from->feature_level >= FEATURE_TENURE)
+		if (node->state == NODE_REMOVED && node->removed_epoch == 0)
 			node->removed_epoch = from->epoch;
 	}
 	d->rows = draft_copy(d, from->rows, map_cells(from) * sizeof d->rows[0],

@@ -5,6 +5,7 @@
 #include "base/feature.h"
 #include "base/hash.h"
 
+/* Each format appends to the one before it. Only the last is written. */
 enum {
 	FORMAT_PLAIN = 1,
 	FORMAT_SETTINGS = 2,
@@ -59,15 +60,6 @@ static void put_move(struct buf *out, const struct map_move *move)
 	put_ids(out, move->new_row, move->new_count);
 }
 
-static bool changes_shape(const struct map_desc *map)
-{
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		if (map->nodes[i].weight_staged != 0 || map->nodes[i].zone_staged)
-			return true;
-	}
-	return map->resizing || map->replicas_staged != 0;
-}
-
 static void put_shape(struct buf *out, const struct map_desc *map)
 {
 	buf_append_le32(out, map->replicas);
@@ -78,15 +70,6 @@ static void put_shape(struct buf *out, const struct map_desc *map)
 		buf_append_u8(out, map->nodes[i].zone_staged);
 		put_text(out, map->nodes[i].zone_next);
 	}
-}
-
-static bool has_tenures(const struct map_desc *map)
-{
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		if (map->nodes[i].tenure != 0 || map->nodes[i].removed_epoch != 0)
-			return true;
-	}
-	return false;
 }
 
 static void put_regions(struct buf *out, const struct map_desc *map)
@@ -105,22 +88,7 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 {
 	KV_ASSERT(map->node_count <= NODES_MAX);
 	KV_ASSERT(map->voter_count <= VOTERS_MAX && map->token_count <= TOKENS_MAX);
-	/* A release that knows no settings reads what it can. */
-	bool settings = map->settings.deletes_keep_ms != 0 || map->settings.value_size_max != 0;
-	uint8_t format = settings ? FORMAT_SETTINGS : FORMAT_PLAIN;
-	if (map->settings.has_clock_offset)
-		format = FORMAT_CLOCK_OFFSET;
-	if (map->catalog_version != 0)
-		format = FORMAT_CATALOG;
-	if (changes_shape(map))
-		format = FORMAT_SHAPE;
-	if (has_tenures(map))
-		format = FORMAT_TENURE;
-	if (map->settings.keep_pages != SWITCH_UNSET)
-		format = FORMAT_KEEP_PAGES;
-	if (map->region_count > 0)
-		format = FORMAT_REGIONS;
-	buf_append_u8(out, format);
+	buf_append_u8(out, FORMAT_REGIONS);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
 	buf_append_le64(out, map->epoch);
@@ -144,27 +112,19 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		buf_append_le64(out, map->tokens[i].hash);
 		buf_append_le64(out, map->tokens[i].expires_ms);
 	}
-	if (format >= FORMAT_SETTINGS) {
-		buf_append_le32(out, map->settings.deletes_keep_ms);
-		buf_append_le32(out, map->settings.value_size_max);
-	}
-	if (format >= FORMAT_CLOCK_OFFSET)
-		buf_append_le64(out, map->settings.clock_offset_ms);
-	if (format >= FORMAT_CATALOG) {
-		buf_append_u8(out, map->settings.has_clock_offset);
-		buf_append_le64(out, map->catalog_version);
-		put_text(out, map->catalog_change);
-	}
-	if (format >= FORMAT_SHAPE)
-		put_shape(out, map);
-	for (uint32_t i = 0; format >= FORMAT_TENURE && i < map->node_count; i++) {
+	buf_append_le32(out, map->settings.deletes_keep_ms);
+	buf_append_le32(out, map->settings.value_size_max);
+	buf_append_le64(out, map->settings.clock_offset_ms);
+	buf_append_u8(out, map->settings.has_clock_offset);
+	buf_append_le64(out, map->catalog_version);
+	put_text(out, map->catalog_change);
+	put_shape(out, map);
+	for (uint32_t i = 0; i < map->node_count; i++) {
 		buf_append_le32(out, map->nodes[i].tenure);
 		buf_append_le64(out, map->nodes[i].removed_epoch);
 	}
-	if (format >= FORMAT_KEEP_PAGES)
-		buf_append_u8(out, (uint8_t)map->settings.keep_pages);
-	if (format >= FORMAT_REGIONS)
-		put_regions(out, map);
+	buf_append_u8(out, (uint8_t)map->settings.keep_pages);
+	put_regions(out, map);
 }
 
 static struct slice get_text(struct reader *r)

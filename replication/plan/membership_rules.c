@@ -287,14 +287,6 @@ static enum change_effect give_up(struct map_draft *d, const struct change_order
 
 /* ---- the shape ---- */
 
-static bool may_change_shape(const struct map_desc *map, struct error *err)
-{
-	if (map->feature_level >= FEATURE_SHAPE)
-		return true;
-	(void)refuse(err, KV_REFUSED, "nodes of an older version cannot follow this change" FEATURE_ADVICE);
-	return false;
-}
-
 /** Asking for the present value takes back what is staged, here and for weights and zones. */
 static enum change_effect stage_replicas(struct map_draft *d, const struct change_order *o, struct error *err)
 {
@@ -312,8 +304,6 @@ static enum change_effect stage_replicas(struct map_draft *d, const struct chang
 	}
 	if (staged == d->desc.replicas_staged)
 		return CHANGE_NOTHING;
-	if (!may_change_shape(&d->desc, err))
-		return CHANGE_REFUSED;
 	if (usable < o->replicas) {
 		(void)!error_set(err, KV_REFUSED,
 				 "a replication factor of %u needs as many nodes, but the cluster would have %u; "
@@ -343,7 +333,7 @@ static bool weight_is_valid(uint32_t weight, struct error *err)
 
 static enum change_effect stage_weight(struct map_draft *d, const struct change_order *o, struct error *err)
 {
-	if (!names_member(&d->desc, o, err) || !weight_is_valid(o->weight, err) || !may_change_shape(&d->desc, err))
+	if (!names_member(&d->desc, o, err) || !weight_is_valid(o->weight, err))
 		return CHANGE_REFUSED;
 	struct map_node *node = &d->nodes[o->node];
 	uint32_t staged = o->weight == node->weight ? 0 : o->weight;
@@ -355,7 +345,7 @@ static enum change_effect stage_weight(struct map_draft *d, const struct change_
 
 static enum change_effect stage_zone(struct map_draft *d, const struct change_order *o, struct error *err)
 {
-	if (!names_member(&d->desc, o, err) || !may_change_shape(&d->desc, err))
+	if (!names_member(&d->desc, o, err))
 		return CHANGE_REFUSED;
 	if (!place_name_is_valid(o->zone))
 		return refuse(err, KV_INVALID, "a zone may contain only letters, digits, '-', '_' and '.'");
@@ -494,7 +484,7 @@ static enum change_effect set_address(struct map_draft *d, const struct change_o
 }
 
 /** Only upwards: what a level brought may be on disk from then on. Nodes that are still to come are asked too. */
-static enum change_effect finalize(struct map_draft *d, const struct change_order *o, struct error *err)
+static enum change_effect finalize(struct map_draft *d, struct error *err)
 {
 	uint32_t lowest = 64, highest = 0;
 	node_id behind = NODE_NONE;
@@ -519,8 +509,6 @@ static enum change_effect finalize(struct map_draft *d, const struct change_orde
 	}
 	if (lowest <= d->desc.feature_level)
 		return CHANGE_NOTHING;
-	if (d->desc.feature_level < FEATURE_SETTINGS && lowest >= FEATURE_SETTINGS)
-		d->desc.settings = o->settings;
 	d->desc.feature_level = lowest;
 	return CHANGE_DRAFTED;
 }
@@ -530,9 +518,6 @@ static enum change_effect check_clock_offset(const struct map_draft *d, const st
 					     struct error *err)
 {
 	uint64_t now_ms = d->desc.settings.clock_offset_ms, asked_ms = o->settings.clock_offset_ms;
-	if (d->desc.feature_level < FEATURE_CLOCK_OFFSET)
-		return refuse(err, KV_REFUSED,
-			      "nodes of an older version would ignore clock.offset" FEATURE_ADVICE);
 	if (asked_ms > o->clock_offset_max_ms) {
 		(void)!error_set(
 			err, KV_REFUSED,
@@ -563,15 +548,8 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 			o->settings.has_clock_offset ? o->settings.clock_offset_ms : now->clock_offset_ms,
 		.keep_pages = o->settings.keep_pages ? o->settings.keep_pages : now->keep_pages,
 	};
-	if (o->settings.keep_pages && d->desc.feature_level < FEATURE_PAGE_REPAIR)
-		return refuse(err, KV_REFUSED,
-			      "nodes of an older version would ignore deletes.keep_pages" FEATURE_ADVICE);
 	if (o->settings.has_clock_offset && check_clock_offset(d, o, err) == CHANGE_REFUSED)
 		return CHANGE_REFUSED;
-	if (d->desc.feature_level < FEATURE_SETTINGS)
-		return refuse(err, KV_REFUSED,
-			      "nodes of an older version would lose this setting" FEATURE_ADVICE
-			      ". Until then, each node uses its own configuration file");
 	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max &&
 	    next.clock_offset_ms == now->clock_offset_ms && next.keep_pages == now->keep_pages)
 		return CHANGE_NOTHING;
@@ -615,7 +593,7 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 	case CHANGE_WEIGHT:
 		return set_weight(draft, order, err);
 	case CHANGE_FINALIZE:
-		return finalize(draft, order, err);
+		return finalize(draft, err);
 	case CHANGE_SETTINGS:
 		return set_settings(draft, order, err);
 	case CHANGE_REPLICAS:

@@ -19,7 +19,7 @@ struct change_order {
 	uint64_t features;                    /* ADDRESS: of the node */
 	uint32_t weight, replicas;
 	struct slice zone, region;
-	struct map_settings settings; /* SETTINGS; FINALIZE: for a map that has none yet */
+	struct map_settings settings; /* SETTINGS */
 	uint64_t clock_offset_max_ms; /* SETTINGS: see setback_offset_max_ms */
 	uint64_t token_hash;          /* TOKEN, ADD by token */
 	uint64_t expires_ms;          /* TOKEN */
@@ -32,9 +32,8 @@ struct change_order {
 	const struct change_order *const *told;
 };
 
-#define NO_INDEX_TEXT                                                                                               \
-	"all 256 node indexes are in use; wait until removed nodes have been replaced in every partition, and run " \
-	"'kvctl upgrade finalize' if an upgrade is pending"
+#define NO_INDEX_TEXT                                                                                              \
+	"all 256 node indexes are in use; wait until removed nodes have been replaced in every partition"
 _Static_assert(NODES_MAX == 256, "NO_INDEX_TEXT names it");
 
 enum change_effect {

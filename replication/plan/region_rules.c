@@ -60,9 +60,6 @@ bool region_admits(const struct map_desc *map, const struct map_node *node, node
 
 static bool may_name(const struct map_desc *map, struct slice name, struct error *err)
 {
-	if (map->feature_level < FEATURE_REGIONS)
-		return refuse(err, FEATURE_REFUSAL("regions need", FEATURE_REGIONS));
-
 	if (map->region_count > 0)
 		return refuse_named(
 			err, "the cluster already has regions, such as ", map->regions[0].name,

@@ -457,7 +457,7 @@ static enum kv_status judge_page(const struct node_core *core, const struct rang
 	if (m->epoch < share->epoch || m->epoch > core_epoch(core) ||
 	    cluster_map_row(core->map, r->op->partition).config_epoch != share->epoch)
 		return KV_STALE;
-	return m->result.all_buckets == r->request.all_buckets ? KV_OK : KV_UNSUPPORTED;
+	return KV_OK;
 }
 
 /** The round has to keep its pages until the others come, which are probably as large as the LAST. */
@@ -563,8 +563,6 @@ static void start_ordered(struct node_core *core, struct range *r, const struct 
 	if (request_lists_copies(m) || q->all_buckets)
 		fail(core, r, KV_INVALID,
 		     "an ordered scan lists the live keys of one bucket; use SCAN for anything else");
-	else if (!index_is_kept(core))
-		fail(core, r, KV_UNSUPPORTED, FEATURE_REFUSAL("ordered scans need", FEATURE_RANGE));
 	else if (!index_covers(core, q->bucket))
 		fail(core, r, KV_UNSUPPORTED, no_index_text);
 	else if (core->ranges->ordered > RANGES_MAX)

@@ -105,7 +105,7 @@ static void widen_span(struct node_core *core, struct exchange *x)
 {
 	const struct tree_leaf *leaves = tree_leaves(core, x->partition);
 	uint64_t gap_keys = 0;
-	if (!leaves || core->map->desc.feature_level < FEATURE_LEAF_SPANS)
+	if (!leaves)
 		return;
 	for (uint32_t i = x->leaf_end; i < LEAVES_PER_PARTITION && gap_keys <= EXCHANGE_GAP_KEYS; i++) {
 		bool differs = exchange_bit(x->second, i);

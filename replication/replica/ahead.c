@@ -29,8 +29,7 @@ static const struct tree *ahead_write(const struct node_core *core, uint32_t buc
 	fetch(&t->leaves[leaf], sizeof t->leaves[0]);
 	fetch(&slots->floors[partition], sizeof slots->floors[0]);
 	fetch(last_slot, 1);
-	if (core->due->of)
-		fetch(&core->due->of[partition].state, sizeof(enum due_state));
+	fetch(&core->due->of[partition].state, sizeof(enum due_state));
 	return t;
 }
 

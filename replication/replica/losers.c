@@ -50,7 +50,7 @@ static void write_row(struct node_core *core, const struct disk_key *row, struct
 void losers_keep(struct node_core *core, const struct disk_key *key, const struct record *rec, struct version read,
 		 struct version winner, enum ledger_cause cause)
 {
-	KV_ASSERT(core->map->desc.feature_level >= FEATURE_MERGE && (rec->has_value || rec->tombstone));
+	KV_ASSERT(rec->has_value || rec->tombstone);
 	if (record_expired(rec, detector_time(core)) || MUTANT(mergeloser))
 		return;
 	/* The pages of a large collection end with its key. */
@@ -97,8 +97,7 @@ void losers_handed(struct node_core *core, node_id from, const struct msg *m)
 	buf_append_slice(&value, r->value);
 	/* The sender tries again. */
 	if (in.failed || ledger_row_decode(buf_slice(&value), &row) != KV_OK || !row.kept ||
-	    core->map->desc.feature_level < FEATURE_MERGE || core_locate(core, r->key).partition != r->partition ||
-	    !core_holds_whole(core, r->partition))
+	    core_locate(core, r->key).partition != r->partition || !core_holds_whole(core, r->partition))
 		return;
 	write_and_reply(core, r, loser, actions_copy_slice(core->out, buf_slice(&value)),
 			(struct loser_reply){.to = from, .id = m->id, .shard = m->shard});

@@ -13,7 +13,7 @@
 #include "replication/model/record.h"
 #include "replication/replica/replica_limits.h"
 
-/** The bits of a request's `delta`. A node of 0.9.0 ignores them. */
+/** The bits of a request's `delta`. */
 enum read_many_wish {
 	READ_MANY_GAPS = 1,
 	READ_MANY_OFFERS = 2, /* a reply that has waited for the disk is to carry offers (offer.h) */
@@ -25,7 +25,7 @@ struct read_many_list {
 	bool has_offers;  /* each entry is followed by one, which may be none */
 };
 
-/** Begins an empty LIST whose entries have offers. A node of 0.9.0 replies NOT_READY to such keys. */
+/** Begins an empty LIST whose entries have offers. */
 void read_many_begin_offers(struct buf *list);
 void read_many_append_offer(struct buf *list, const struct msg_offer *offer);
 

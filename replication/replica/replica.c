@@ -524,7 +524,7 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	if (req->opcode == OP_READ && from != core->self && !setback &&
 	    COVER_IF(!core_clock_is_current(core), read_before_clock))
 		return ANSWER_BUSY;
-	/* A rejection would name the promise floor of the restart, which still lies ahead. A node of 0.10.0 would advance its clock to that. */
+	/* A rejection would name the promise floor of the restart, which still lies ahead, and the coordinator would wait for it. */
 	bool needs_promise = req->opcode != OP_READ && req->opcode != OP_PUSH;
 	if (needs_promise && !setback && !core_clock_is_current(core) &&
 	    version_at_most(v, slots_floors(core->slots, r->partition)->promise))

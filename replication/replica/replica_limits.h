@@ -5,7 +5,7 @@
 
 #include "proto/limits.h"
 
-#define BATCH_READ_KEYS_MAX    TXN_KEYS_MAX /* of a batch read. A node of 0.5.0 refuses more than 1,024 */
+#define BATCH_READ_KEYS_MAX    TXN_KEYS_MAX /* of a batch read */
 #define BATCH_READ_SIZE_MAX    (1u << 20)   /* of a request or a reply, roughly */
 #define BATCH_READ_OFFERS_SIZE (2u << 20)   /* from which it gets no further offers */
 #define MEM_MAX                1024u        /* remembered overwritten copies a key */

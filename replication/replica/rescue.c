@@ -186,8 +186,6 @@ uint32_t rescue_save(struct node_core *core, const struct slot *slot, const stru
 	set_record(core->rescues, r, bytes);
 	COVER(write_rescued);
 	core->stats.rescues++;
-	if (core->map->desc.feature_level < FEATURE_RESCUE)
-		return 0;
 	actions_hold(core->out, bytes);
 	ret_puts[count++] =
 		(struct disk_put){.key = row_key(core, r), .value = blob_slice(bytes), .value_in = bytes};

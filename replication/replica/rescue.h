@@ -14,8 +14,8 @@
  * quorum, or the node starts, until anti-entropy finds the partition equal at a quorum. This knowledge is kept for cells, to which
  * leaves are hashed; a collision only causes a needless rescue. In a cluster with regions it can never rule it out (op/local.h).
  *
- * A saved write is a META row: "rescue/", origin (16 bytes), bucket (4), key; its value is the record. Rows are written from
- * FEATURE_RESCUE on, and outlive the removal of the partition. The core owns all memory here. A damaged row stops the node.
+ * A saved write is a META row: "rescue/", origin (16 bytes), bucket (4), key; its value is the record. Rows
+ * outlive the removal of the partition. The core owns all memory here. A damaged row stops the node.
  */
 #ifndef KV_REPLICATION_RESCUE_H
 #define KV_REPLICATION_RESCUE_H

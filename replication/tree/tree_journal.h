@@ -8,7 +8,7 @@
  *
  * A core never reads a journal. The host replays all of them before the cores start, which closes the tree marks.
  * A tree mark stays open if a delta
- * from the one that it names on is damaged or missing, and a core builds such a tree from the records. So do earlier releases.
+ * from the one that it names on is damaged or missing, and a core builds such a tree from the records.
  * Only the loss of a journal's last rows goes unnoticed until a change does not fit the tree, or the scrub comes by.
  */
 #ifndef KV_REPLICATION_TREE_TREE_JOURNAL_H

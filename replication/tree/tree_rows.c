@@ -8,7 +8,7 @@
 #include "replication/tree/tree_inside.h"
 
 #define MARK_FORMAT         3u
-#define MARK_FORMAT_COUNTED 4u /* followed by the usage of buckets; from FEATURE_CATALOG on */
+#define MARK_FORMAT_COUNTED 4u /* followed by the usage of buckets */
 #define MARK_FORMAT_OPEN    5u /* followed by a place in the journal, and one of the other marks */
 
 enum { LEAF_SIZE = 32, OPENING_SIZE = 17 };
@@ -41,15 +41,10 @@ static struct disk_put mark_put(struct actions *out, const struct tree *t, bool 
 	return (struct disk_put){.key = row_key(t->partition, TREE_MARK_LEAF), .value = slice_of(bytes, size)};
 }
 
-static bool stores_usage(const struct node_core *core, const struct tree *t)
-{
-	return !t->uncounted && core->map->desc.feature_level >= FEATURE_CATALOG;
-}
-
 struct disk_put tree_open_mark(struct node_core *core, const struct tree *t)
 {
 	KV_ASSERT(t->changed == 0);
-	return mark_put(core->out, t, stores_usage(core, t), /* open= */ true);
+	return mark_put(core->out, t, !t->uncounted, /* open= */ true);
 }
 
 /** The mark comes after all branches. False if it is not of a known format. */
@@ -157,7 +152,7 @@ void tree_save(struct node_core *core, struct tree *t)
 {
 	KV_ASSERT(t->state == TREE_READY);
 	struct disk_put puts[TREE_ROWS_MAX];
-	core_write(core, puts, tree_rows(core->out, t, stores_usage(core, t), puts));
+	core_write(core, puts, tree_rows(core->out, t, !t->uncounted, puts));
 	if (tree_is_open(t))
 		ilist_remove(&t->open_link);
 	core->trees->unmarked -= !t->marked;

@@ -50,8 +50,7 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 	if (!bucket && !writes && core->catalog->standby.active)
 		return KV_OK;
 	/* Naming a database of the Redis port would cost it its eventual writes, and reads that agree twice need no lock. */
-	if (!bucket && !writes && number >= 1 && number <= DATABASES_MAX &&
-	    core->map->desc.feature_level >= FEATURE_LAZY_NAMES)
+	if (!bucket && !writes && number >= 1 && number <= DATABASES_MAX)
 		return KV_OK;
 	if (!bucket && core->catalog->version < core->map->desc.catalog_version)
 		return error_set(err, KV_NOT_READY,
@@ -67,14 +66,10 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 
 static enum kv_status check_command(const struct node_core *core, const struct msg_txn *txn, struct error *err)
 {
-	if (core->map->desc.feature_level < FEATURE_PAGES)
-		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("this command needs", FEATURE_PAGES));
 	const char *flaw = txn_writes(txn) ? txn_command_flaw(txn) : "the core runs only commands that write";
 	if (flaw)
 		return error_set(err, KV_INVALID, "%s", flaw);
-	flaw = coll_level_flaw(coll_operand_flags(txn->steps[0].value), core->map->desc.feature_level);
-	return flaw ? error_set(err, KV_UNSUPPORTED, "%s", flaw)
-		    : check_bucket(core, txn->steps[0].bucket, /* writes= */ true, err);
+	return check_bucket(core, txn->steps[0].bucket, /* writes= */ true, err);
 }
 
 static enum kv_status check_step(const struct node_core *core, const struct txn_step *s, bool writes,
@@ -95,9 +90,8 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 				 (int)MIN(s->key.size, (size_t)KEY_QUOTED_MAX), (const char *)s->key.data,
 				 s->value.size - s->update.match_size, core->config.value_size_max);
 	const char *text;
-	enum kv_status status = write_check_type(s->update.action, s->type,
-						 slice_of(s->value.data, s->value.size - s->update.match_size),
-						 core->map->desc.feature_level, &text);
+	enum kv_status status = write_check_type(
+		s->update.action, s->type, slice_of(s->value.data, s->value.size - s->update.match_size), &text);
 	if (status != KV_OK)
 		return error_set(err, status, "%s", text);
 	return check_bucket(core, s->bucket, writes, err);
@@ -116,8 +110,6 @@ static enum kv_status check_step_apart(const struct node_core *core, const struc
 enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err)
 {
 	const struct msg_request *r = &m->request;
-	if (core->map->desc.feature_level < FEATURE_TXN)
-		return error_set(err, KV_UNSUPPORTED, FEATURE_REFUSAL("transactions need", FEATURE_TXN));
 	if (request_level(m) != LEVEL_STRONG)
 		return error_set(err, KV_INVALID, "transactions exist only at level strong");
 	if (m->opcode == OP_TXN_OUTCOME && (request_id_is_none(r->rid) || r->t0 == 0))
@@ -127,10 +119,6 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 		return error_set(
 			err, KV_CLOCK,
 			"the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
-	/* Nodes of release 0.2.0 may have to finish it, or answer its retry. */
-	const char *limit = txns_can_link(core) ? NULL : msg_txn_beyond_level_3(&r->txn);
-	if (limit)
-		return error_set(err, KV_TOO_LARGE, "%s", limit);
 	if (r->apart && txn_is_command(&r->txn))
 		return error_set(err, KV_INVALID, "a command cannot run apart");
 	bool writes = txn_writes(&r->txn);

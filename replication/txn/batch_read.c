@@ -191,9 +191,6 @@ static uint32_t load_ms_of(struct node_core *core, const struct batch_read *b)
 {
 	const struct steps *steps = &b->txn->steps;
 
-	if (core->map->desc.feature_level < FEATURE_COLD_CHECKS)
-		return 0;
-
 	if (b->only_checks)
 		return BATCH_READ_LOAD_MS;
 
@@ -619,7 +616,7 @@ static void on_copies(struct node_core *core, struct core_call *call, const stru
 /* While batch reads keep failing, as with large values, few are tried. */
 bool batch_read_is_promising(struct node_core *core, const struct txn *txn)
 {
-	if (core->map->desc.feature_level < FEATURE_READ_MANY || BUGGIFY(core, batch_read_off))
+	if (BUGGIFY(core, batch_read_off))
 		return false;
 	return *failures_of(core, txn) < BATCH_READ_FAILURES_MAX ||
 	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;
@@ -688,7 +685,7 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 	b->only_checks = validates(txn) || checked == txn->steps.key_count;
 	b->load_ms = load_ms_of(core, b);
 
-	/* A node of 0.9.0 refuses a request with offers, but does read checked keys from its disk. */
+	/* A checked key is read from the disks of all its sources. */
 	b->relays = b->load_ms > 0 && b->insists == 0 && !b->only_checks && offers_are_useful(core);
 
 	begin(core, b);

@@ -228,7 +228,7 @@ static void start(struct node_core *core, struct txn_call *call, uint32_t bucket
 	aim(core, call, key, cmd ? rewrite_encode(cmd) : NULL);
 	call->anywhere = !cmd || rewrite_is_on_record(cmd) || cmd->kind == REWRITE_DELETE;
 	call->queues = cmd && cmd->kind == REWRITE_LOCK;
-	call->nearby = !call->anywhere && txns_can_link(core) && !is_contended(core, call);
+	call->nearby = !call->anywhere && !is_contended(core, call);
 	call->started_us = core->now.mono_us;
 	call->deadline_us = deadline_us;
 	if (!call->window) {

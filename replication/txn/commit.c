@@ -254,13 +254,6 @@ static void on_decided(struct node_core *core, struct txn_call *call, const stru
 	}
 }
 
-/** Release 0.2.0 takes a write with a manner for a delete. */
-static void fit_writes_to_level(const struct node_core *core, struct steps *steps)
-{
-	for (uint32_t i = 0; i < steps->key_count && core->map->desc.feature_level < FEATURE_MERGE; i++)
-		steps->keys[i].now.manner = 0;
-}
-
 static void propose(struct node_core *core, struct txn_commit *c)
 {
 	CLEANUP(buf_release) struct buf response = BUF_INIT;
@@ -271,7 +264,6 @@ static void propose(struct node_core *core, struct txn_commit *c)
 		group_append_responses(core, &c->members, &response);
 	else
 		txn_append_response(core, first_member(c), &response);
-	fit_writes_to_level(core, c->keys);
 	if (c->parts.count == 0)
 		parts_append_writes(&writes, c->keys, &at);
 	for (uint32_t i = 0; i < c->keys->key_count; i++)
@@ -303,7 +295,6 @@ static void on_part_linked(struct node_core *core, struct txn_call *call, const 
 static void link_parts(struct node_core *core, struct txn_commit *c)
 {
 	COVER(txn_in_parts);
-	fit_writes_to_level(core, c->keys);
 	c->stage = COMMIT_LINKING;
 	c->pending = c->parts.count;
 	for (uint32_t i = 0, at = 0; i < c->parts.count; i++) {
@@ -508,7 +499,7 @@ static void on_member_deadline(struct node_core *core, struct core_timer *timer)
 /** A command usually leaves most of a collection as it is, whereas a string is replaced. */
 static bool deserves_delta(const struct node_core *core, const struct key_value *found)
 {
-	return found->type != VALUE_STRING && core->map->desc.feature_level >= FEATURE_VALUE_DELTAS &&
+	return found->type != VALUE_STRING &&
 	       blob_slice(found->value).size >= core_page_size(core) / DELTA_PAGE_SHARE;
 }
 
@@ -589,7 +580,7 @@ static void lock_key(struct node_core *core, struct txn_commit *c, uint32_t inde
 		lock.tries |= INTENT_UPKEEP;
 	if (c->unlocked > 0 && !(MUTANT(earlyparts) && c->parts.count > 0))
 		lock.tries |= INTENT_EARLY;
-	if (key->gets_no_value && core->map->desc.feature_level >= FEATURE_STAYS_ABSENT)
+	if (key->gets_no_value)
 		lock.tries |= INTENT_STAYS_ABSENT;
 	lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
 

@@ -74,7 +74,7 @@ void commit_queue_open(struct node_core *core, struct commit_queue *line, const 
 	ilist_init(&line->waiting);
 	for (struct ilink *link; waiting && (link = ilist_pop_front(waiting));)
 		ilist_push_back(&line->waiting, link);
-	if (!txns_can_link(core) || keys->key_count > TXN_RECORD_KEYS_MAX)
+	if (keys->key_count > TXN_RECORD_KEYS_MAX)
 		return;
 	line->key_count = keys->key_count;
 	line->keys = xcalloc(line->key_count, sizeof *line->keys);

@@ -66,8 +66,8 @@ static bool is_contended(const struct node_core *core, const struct steps *steps
 /** The node to delegate to, or NODE_NONE. */
 static node_id choose(const struct node_core *core, const struct txn *txn, const struct msg_request *r)
 {
-	if (!txns_can_link(core) || txn->from != NODE_NONE || txn->anonymous || r->t0 == 0 ||
-	    r->txn.count > TXN_DELEGATED_STEPS_MAX || txn->size > TXN_DELEGATED_SIZE_MAX)
+	if (txn->from != NODE_NONE || txn->anonymous || r->t0 == 0 || r->txn.count > TXN_DELEGATED_STEPS_MAX ||
+	    txn->size > TXN_DELEGATED_SIZE_MAX)
 		return NODE_NONE;
 	const struct txn_step *first = &r->txn.steps[0];
 	/* A stalled node cannot issue versions, so any healthy replica is better, for a retry too. */

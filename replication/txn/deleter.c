@@ -5,7 +5,7 @@
 #include "base/mutant.h"
 #include "replication/txn/txn.h"
 
-enum { SLOTS = DELETER_WINDOWS * TXN_WINDOW_CALLS, FIRST_CHUNK = DELETION_HEAD + 1 };
+enum { SLOTS = DELETER_WINDOWS * TXN_WINDOW_CALLS };
 
 /** One deletion in flight. */
 struct deleter_slot {
@@ -97,24 +97,11 @@ static void pass_chunk(struct node_core *core, struct deleter *d)
 static void on_deleted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct deleter_slot *slot = container_of(call, struct deleter_slot, call);
-	if (COVER_IF(result->status == KV_CONDITION_FAILED, deletion_met_change))
-		send_deletion(core, call, NULL);
-	else if (COVER_IF(!txn_call_succeeded(result) && !core_is_dropped(core, slot->deletion.bucket),
-			  deletion_repeated))
+	if (COVER_IF(!txn_call_succeeded(result) && !core_is_dropped(core, slot->deletion.bucket),
+		     deletion_repeated))
 		txn_call_sleep(core, call, core->now.mono_us + DELETER_LOOK_US, send_deletion);
 	else if (!fill_slot(core, slot) && --slot->deleter->work->running == 0)
 		pass_chunk(core, slot->deleter);
-}
-
-static void on_checked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
-{
-	const struct deletion *deletion = &container_of(call, struct deleter_slot, call)->deletion;
-	if (COVER_IF(result->status == KV_OK && deletion_covers(deletion->newest, result->version),
-		     deletion_by_version))
-		txn_call_delete_version(core, call, deletion->bucket, deletion->key, result->version,
-					deadline_us(core), on_deleted);
-	else
-		on_deleted(core, call, result);
 }
 
 static void send_deletion(struct node_core *core, struct txn_call *call, const struct msg_result *none)
@@ -124,9 +111,6 @@ static void send_deletion(struct node_core *core, struct txn_call *call, const s
 	if (MUTANT(listblind)) {
 		txn_call_plain(core, call, CALL_DELETE, deletion->bucket, deletion->key, deadline_us(core),
 			       on_deleted);
-	} else if (core->map->desc.feature_level < FEATURE_DELETERS) {
-		txn_call_plain(core, call, CALL_CHECK, deletion->bucket, deletion->key, deadline_us(core),
-			       on_checked);
 	} else {
 		const struct rewrite cmd = {
 			.kind = REWRITE_DELETE, .dead = deletion->newest, .after = slot->deleter->head.cutoff};
@@ -181,25 +165,17 @@ static void finish_list(struct node_core *core, struct deleter *d)
 		txn_start_upkeep(core, &(struct msg_txn){ARRAY_SIZE(steps), steps}, exists, on_finished, NULL);
 }
 
-/** The first reachable replica of that head or chunk which carries out lists, or NODE_NONE. */
-static node_id first_deleter(const struct node_core *core, struct deletion_name name, uint32_t number)
+/** The first reachable replica of the list's head, or NODE_NONE. */
+static node_id first_deleter(const struct node_core *core, struct deletion_name name)
 {
 	uint8_t key[DELETION_KEY_SIZE];
-	const struct row row = core_locate(core, deletion_key_make(name, number, key)).row;
+	const struct row row = core_locate(core, deletion_key_make(name, DELETION_HEAD, key)).row;
 	for (uint32_t i = 0; i < row.count; i++) {
 		node_id node = row.nodes[i];
-		bool is_able = node == core->self ||
-			       feature_level_of(core->map->desc.nodes[node].features) >= FEATURE_DELETERS;
-		if (row.old & 1u << i && is_able && detector_is_reachable(core, node))
+		if (row.old & 1u << i && detector_is_reachable(core, node))
 			return node;
 	}
 	return NODE_NONE;
-}
-
-bool deleter_would_serve(const struct node_core *core, struct deletion_name name)
-{
-	return core->map->desc.feature_level >= FEATURE_DELETERS ||
-	       first_deleter(core, name, FIRST_CHUNK) != NODE_NONE;
 }
 
 /** The deletions of a list that was copied to a standby come from the archive. */
@@ -207,12 +183,11 @@ static bool is_standby(const struct node_core *core) { return core->catalog && c
 
 static bool is_in_charge(const struct node_core *core, const struct deleter *d)
 {
-	if (d->number > FIRST_CHUNK || is_standby(core) ||
-	    (d->number == FIRST_CHUNK && first_deleter(core, d->name, DELETION_HEAD) != NODE_NONE))
+	if (d->number != DELETION_HEAD || is_standby(core))
 		return false;
 	return d->chunks_done > 0 ||
 	       (core->now.mono_us - d->since_us) / DELETER_PATIENCE_US > d->head.chunk_count ||
-	       first_deleter(core, d->name, d->number) == core->self;
+	       first_deleter(core, d->name) == core->self;
 }
 
 static void on_chunk_deleted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
@@ -249,7 +224,7 @@ static void on_head(struct node_core *core, struct txn_call *call, const struct 
 
 static void look(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
-	if (core->catalog && core->map->desc.feature_level >= FEATURE_DELETION_LISTS)
+	if (core->catalog)
 		ask(core, container_of(call, struct deleter, call), CALL_GET, DELETION_HEAD, on_head);
 	else
 		rest(core, call, NULL);

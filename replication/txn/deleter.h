@@ -9,9 +9,6 @@
  *   not committed  the head is deleted after DELETER_ABANDON_US, unless it has changed. The commit then fails
  *   absent         the chunks are deleted, because the head is written first and never comes back
  *
- * During an upgrade, nodes of release 0.4.0 only store lists. If the head has no other replica, those of the first chunk stand in.
- * Below FEATURE_DELETERS a key is read, and then deleted on condition of its version, which such nodes understand.
- *
  * Every step can be repeated, by several nodes at once, and failed ones are. Nothing is stored about the progress.
  */
 #ifndef KV_REPLICATION_TXN_DELETER_H
@@ -31,9 +28,6 @@ void deleter_note(struct node_core *core, uint32_t bucket, struct slice key, con
 
 /** True if this replica has a head that may be committed, and is not known to be finished. For an archive mark, that is a lock. */
 bool deleter_is_pending(const struct node_core *core);
-
-/** True if a reachable node that carries out lists would store the chunks of NAME. */
-bool deleter_would_serve(const struct node_core *core, struct deletion_name name);
 
 void deleter_free_all(struct node_core *core);
 

@@ -20,9 +20,6 @@ bool lock_plan_spares(const struct txn *txn, const struct step_key *key)
 
 bool lock_plan_validates(struct node_core *core, const struct txn *txn)
 {
-	if (core->map->desc.feature_level < FEATURE_EARLY_LOCKS)
-		return false;
-
 	uint32_t spared = 0;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		if (lock_plan_spares(txn, &txn->steps.keys[i]))
@@ -55,7 +52,7 @@ uint32_t lock_plan_value_max(struct node_core *core, const struct steps *keys, c
 	KV_ASSERT(keys->key_count > 0);
 
 	/* A flush or a sweep has chosen its keys by their size. */
-	if (core->map->desc.feature_level < FEATURE_LOCK_SIZES || keys->upkeep)
+	if (keys->upkeep)
 		return 0;
 
 	if (BUGGIFY(core, txn_values_large))

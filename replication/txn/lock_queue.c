@@ -162,7 +162,7 @@ static bool is_wounded(const struct node_core *core, const struct lock_queue *qu
 /** The holder has begun again, and waits for its own lock. No unlock may follow. */
 static bool is_abandoned(const struct node_core *core, const struct lock_queue *queue)
 {
-	for (uint32_t i = 0; i < queue->count && txns_can_link(core); i++) {
+	for (uint32_t i = 0; i < queue->count; i++) {
 		if (queue->waiters[i].succeeds && op_find(core, queue->waiters[i].op_id))
 			return true;
 	}
@@ -242,10 +242,10 @@ static void arm(struct node_core *core, struct lock_queue *queue)
 		txn_call_cancel(core, &queue->call);
 		return;
 	}
-	usec_t wait_us = TXN_PATIENCE_US << (txns_can_link(core) ? 0 : MIN(queue->tries, TXN_PATIENCE_DOUBLINGS));
+	usec_t wait_us = TXN_PATIENCE_US;
 	usec_t distance_us = MUTANT(txnhasty) ? 0 : txns_lock_us(core);
 	if (queue->wounded || is_abandoned(core, queue) || BUGGIFY(core, txn_impatient))
-		wait_us = TXN_WOUND_US + (txns_can_link(core) ? distance_us / 2 : distance_us);
+		wait_us = TXN_WOUND_US + distance_us / 2;
 	else if (queue->count == 0)
 		wait_us += distance_us + rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
 	else

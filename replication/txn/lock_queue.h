@@ -11,8 +11,7 @@
  *   - after TXN_PATIENCE_US if anything waits. The lock is ended only if the coordinator does not respond, or has given it up;
  *   - in the same way TXN_ORPHAN_US or up to twice that later if nothing waits.
  *
- * Each time is longer by what a lock takes at the measured round trips. Below FEATURE_TXN_LINKS nobody is asked, and the patience
- * doubles each time the holder is aborted.
+ * Each time is longer by what a lock takes at the measured round trips.
  *
  * All of this is soft state. The safety of transactions rests on the registers alone, so a queue may be outdated or missing.
  * Archive marks ask for more (pause.h).

@@ -6,8 +6,6 @@
 
 struct txn_parts parts_split(struct node_core *core, struct steps *steps)
 {
-	if (!txns_can_link(core))
-		return (struct txn_parts){0};
 	uint32_t keys_max = BUGGIFY(core, txn_parts_small) ? 1 : TXN_RECORD_KEYS_MAX;
 	uint32_t part = 0, keys = 0;
 	size_t size = 0;

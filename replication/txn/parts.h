@@ -11,7 +11,7 @@
 
 #include "replication/txn/steps.h"
 
-/** Sets the part of each key. The count is 0 if one record takes them all, as it must below FEATURE_TXN_LINKS. */
+/** Sets the part of each key. The count is 0 if one record takes them all. */
 struct txn_parts parts_split(struct node_core *core, struct steps *steps);
 
 /** The name under which KEY is locked in the attempt PARENT. */

@@ -42,8 +42,7 @@ bool txn_probe(struct node_core *core, struct core_call *call, struct version at
 {
 	node_id node = attempt_node(attempt);
 	uint16_t shard = attempt.id & SHARD_MASK;
-	if (!txns_can_link(core) || node == NODE_NONE || shard >= SHARDS_MAX ||
-	    standing_of(core, node) >= STANDING_HUNG)
+	if (node == NODE_NONE || shard >= SHARDS_MAX || standing_of(core, node) >= STANDING_HUNG)
 		return false;
 	struct msg *m = core_msg(core, OP_TXN_PROBE, 0, /* reply= */ false);
 	/* A node routes by the partition modulo its number of shards. */

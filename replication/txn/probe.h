@@ -35,7 +35,7 @@ void probe_target_set(struct node_core *core, struct probe_target *target, struc
 		      attempt_yield_fn *yield);
 void probe_target_clear(struct node_core *core, struct probe_target *target);
 
-/** Starts CALL. False, and nothing happens, if the coordinator is down or cannot be asked at this feature level. */
+/** Starts CALL. False, and nothing happens, if the coordinator is down. */
 MUST_USE bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, bool wounds,
 			call_fn *done);
 

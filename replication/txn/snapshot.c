@@ -187,7 +187,7 @@ static bool take_size(struct node_core *core, struct snapshot_read *read, const 
 		      const struct msg_result *result)
 {
 	struct txn_snapshot *s = read->txn->snapshot;
-	size_t size = MAX(result->value.size, (size_t)result->value_size); /* a node of 0.2.0 sends the value */
+	size_t size = result->value_size;
 
 	if (key->wants_value) {
 		s->size += size;

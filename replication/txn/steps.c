@@ -539,7 +539,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 }
 
 /** The limit that the steps so far have passed, or NULL. */
-static const char *excess(const struct node_core *core, const struct steps_run *run)
+static const char *excess(const struct steps_run *run)
 {
 	if (run->steps->upkeep)
 		return NULL; /* a few large items may fill its pages */
@@ -549,8 +549,6 @@ static const char *excess(const struct node_core *core, const struct steps_run *
 		return "a transaction may return at most 16 MiB of values; read fewer keys";
 	if (run->made > TXN_MADE_MAX)
 		return "the steps of a transaction may make at most 64 MiB of values in all; combine those on one key";
-	if (run->written > TXN_LEVEL_3_SIZE_MAX && !txns_can_link(core))
-		return "a transaction may write at most 4 MiB until 'kvctl upgrade finalize' has raised the feature level to 4";
 	return run->written > TXN_SIZE_MAX ? steps_written_too_large_text : NULL;
 }
 
@@ -571,7 +569,7 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 		return failure(KV_CONDITION_FAILED, WRITE_OLD_ROOT_TEXT);
 	while (done < steps->count && response.status == KV_OK && !too_large) {
 		response = run_step(core, &steps->items[done++], &run);
-		too_large = response.status == KV_OK ? excess(core, &run) : NULL;
+		too_large = response.status == KV_OK ? excess(&run) : NULL;
 	}
 	blob_unref(run.before.value);
 	if (steps->recallable && response.status == KV_OK && !too_large &&
@@ -581,7 +579,7 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 	for (uint32_t i = 0; i < steps->key_count; i++)
 		close_draft(&steps->keys[i], &run);
 	if (response.status == KV_OK && !too_large)
-		too_large = excess(core, &run);
+		too_large = excess(&run);
 	if (too_large) {
 		response = failure(KV_TOO_LARGE, too_large);
 	} else {

@@ -14,9 +14,7 @@
 #define TXN_WOUND_US                                                                                               \
 	(5 * USEC_PER_MSEC) /* a lock may keep an older transaction waiting, plus half of TXN_LOCK_TRIPS */
 #define TXN_PATIENCE_US                                                                                            \
-	(200 * USEC_PER_MSEC) /* and anything else, until its coordinator is asked; plus TXN_LOCK_TRIPS */
-#define TXN_PATIENCE_DOUBLINGS                                                                                     \
-	5u /* below FEATURE_TXN_LINKS, where nobody can be asked: once for each abort of the holder */
+	(200 * USEC_PER_MSEC)          /* and anything else, until its coordinator is asked; plus TXN_LOCK_TRIPS */
 #define TXN_LOCK_TRIPS      4u         /* round trips that a request for a free lock may take */
 #define TXN_RECORD_KEYS_MAX 128u       /* keys of one part of a large transaction, and of a group */
 #define TXN_RECORD_SIZE     (1u << 20) /* bytes of their steps; one key may pass it */

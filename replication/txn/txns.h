@@ -70,11 +70,6 @@ struct txns {
 void txns_init(struct node_core *core);
 void txns_release(struct node_core *core);
 
-static inline bool txns_can_link(const struct node_core *core)
-{
-	return core->map->desc.feature_level >= FEATURE_TXN_LINKS;
-}
-
 /** The operation, if it still waits in PHASE_QUEUED under OP_ID, starts again at the end of the step. */
 static inline void txns_wake(struct node_core *core, uint64_t op_id) { buf_append_le64(&core->txns->woken, op_id); }
 

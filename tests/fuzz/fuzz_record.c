@@ -87,8 +87,7 @@ static struct blob *held_increment(void)
 	CLEANUP(held_coalescing_room_release) struct held_coalescing_room room = {0};
 	const struct held_change change = held_change_of(HELD_INCREMENT, /* call= */ NULL, &from, &to, &notes);
 	struct held_entry entry = {0};
-	held_coalescing_add(&entry, &(struct held_coalescing_context){.copy = &before, .detailed = true}, &change,
-			    &after, &room);
+	held_coalescing_add(&entry, &(struct held_coalescing_context){.copy = &before}, &change, &after, &room);
 	entry.writes[0].arrivals[entry.writes[0].arrival_count++] = (struct held_arrival){12, 11, 1};
 	return held_entry_encode(&entry);
 }

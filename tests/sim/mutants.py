@@ -77,9 +77,9 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'heldrepair', 'heldsilent', 'heldpurge', 'heldearly', 'helddrain',  # test_held_writes.c
-             'heldclock',  # test_held_writes.c
+             'heldclock', 'heldrevive', 'heldlogout', 'heldrelogin',  # test_held_writes.c
              'heldabsent', 'derivenocheck', 'derivelatch', 'derivebase', 'derivefresh', 'deriveexpiry', 'derivechain', 'derivefloor',
-             'deriveroot', 'derivequorum', 'derivedoubt', 'deriveledger', 'heldrevive', 'heldlogout', 'heldrelogin',  # port/test_sim_available.c
+             'deriveroot', 'derivequorum', 'derivedoubt',  # port/test_sim_available.c
              'mergeadds', 'mergemarks', 'mergefreeze', 'mergeborn', 'mergeseen', 'mergeemptied', 'mergeolder', 'mergeorigin', 'mergewindow',
              'mergeforgot', 'mergepurge', 'mergemanner', 'mergestale', 'mergeroute', 'mergegate', 'mergetouch', 'mergeloser',
              'mergeclock', 'mergebegun', 'mergenamed',  # port/test_sim_merge.c

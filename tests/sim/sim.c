@@ -365,7 +365,7 @@ static void cluster_seed(struct sim *sim)
 		.config_epochs = epochs,
 		.voter_count = first_count(sim) >= 3 ? 3 : 1,
 		.voters = {0, 1, 2},
-		.feature_level = feature_level_of(SIM_FEATURES) - o->levels_behind,
+		.feature_level = feature_level_of(SIM_FEATURES),
 		.settings = {.deletes_keep_ms = (uint32_t)o->gc_grace_ms, .value_size_max = VALUE_SIZE_DEFAULT_MAX},
 	};
 	map.region_count = sim_layout_first(o, map.regions);

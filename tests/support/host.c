@@ -323,7 +323,8 @@ struct map_node host_node(node_id index)
 				 .name = name,
 				 .peer_address = name,
 				 .client_address = name,
-				 .weight = 1};
+				 .weight = 1,
+				 .features = HOST_FEATURES};
 }
 
 struct map_desc host_map(uint32_t count, uint32_t stride, struct map_node *nodes,
@@ -346,7 +347,8 @@ struct map_desc host_map(uint32_t count, uint32_t stride, struct map_node *nodes
 				 .nodes = nodes,
 				 .rows = rows,
 				 .config_epochs = epochs,
-				 .voter_count = 1};
+				 .voter_count = 1,
+				 .feature_level = LEVEL_ADOPTED};
 }
 
 struct core_config host_config(node_id index, uint64_t incarnation, const struct map_desc *map)
@@ -361,5 +363,6 @@ struct core_config host_config(node_id index, uint64_t incarnation, const struct
 				    .peer_address = node.peer_address,
 				    .client_address = node.client_address,
 				    .weight = node.weight,
+				    .features = node.features,
 				    .map = map};
 }

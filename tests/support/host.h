@@ -9,9 +9,12 @@
 #ifndef KV_TESTS_SUPPORT_HOST_H
 #define KV_TESTS_SUPPORT_HOST_H
 
+#include "base/feature.h"
 #include "base/ilist.h"
 #include "replication/node_core.h"
 #include "storage/row_read.h"
+
+#define HOST_FEATURES ((UINT64_C(1) << LEVEL_ADOPTED) - 1) /* all levels of this release */
 
 /* ---- the disk ---- */
 

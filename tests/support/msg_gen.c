@@ -193,7 +193,7 @@ static void gen_step(struct rng *rng, struct arena *arena, bool is_first, struct
 
 static void gen_txn(struct rng *rng, struct arena *arena, struct msg_txn *txn)
 {
-	txn->count = length(rng, 1, TXN_LEVEL_3_KEYS_MAX); /* many more would not fit in the arena */
+	txn->count = length(rng, 1, 100); /* many more would not fit in the arena */
 	struct txn_step *steps = allocate(arena, txn->count * sizeof *steps);
 	for (uint32_t i = 0; i < txn->count; i++)
 		gen_step(rng, arena, i == 0, &steps[i]);
@@ -203,7 +203,7 @@ static void gen_txn(struct rng *rng, struct arena *arena, struct msg_txn *txn)
 static void gen_txn_result(struct rng *rng, struct arena *arena, struct msg_txn_result *txn)
 {
 	txn->failed = number32(rng);
-	txn->count = length(rng, 1, TXN_LEVEL_3_STEPS_MAX);
+	txn->count = length(rng, 1, 1000);
 	struct step_result *results = allocate(arena, txn->count * sizeof *results);
 	for (uint32_t i = 0; i < txn->count; i++)
 		results[i] =

@@ -129,8 +129,7 @@ hlc_t update_window_end(const struct node_core *core, const struct op *op)
 	if (!op->retry || op->t0 == 0 || MUTANT(ylow))
 		return 0;
 
-	bool has_first_try =
-		request_id_label(op->rid) != REQUEST_SAVED || core->map->desc.feature_level < FEATURE_SAVED_IDS;
+	bool has_first_try = request_id_label(op->rid) != REQUEST_SAVED;
 	return has_first_try ? op->t0 + hlc_from_ms(op->window_ms) : 0;
 }
 
@@ -156,7 +155,7 @@ static void update_ask(struct node_core *core, struct op *op, uint32_t to)
 	m->replica.attempt_count = op->paxos.attempt_count;
 	m->replica.attempts =
 		actions_copy(core->out, op->paxos.attempts, op->paxos.attempt_count * sizeof op->paxos.attempts[0]);
-	m->replica.search = combine_is_on(core) && (op->paxos.attempt_count > 0 || op->retry || op->paxos.late);
+	m->replica.search = op->paxos.attempt_count > 0 || op->retry || op->paxos.late;
 	m->replica.want_value = op->paxos.values_wanted || op->paxos.attempt_count > 0 ||
 				write_needs_value(&op->write) || op->retry;
 	large_value_ask(core, op, to, m);
@@ -324,11 +323,9 @@ static bool update_builds_on_stable(const struct op *op, const struct record *m)
  * A blind write needs no lineage of its own, and others need it only for attempts that may still be open. A quorum remembers the
  * stable record M with its lineage (replica/memory.h), so the ancestors that no rival is still asking about are cut off.
  */
-static void update_cut_lineage(const struct node_core *core, const struct op *op, const struct record *m,
-			       struct record *r)
+static void update_cut_lineage(const struct op *op, const struct record *m, struct record *r)
 {
-	if (!write_is_blind(&op->write) || core->map->desc.feature_level < FEATURE_BLIND_CUT ||
-	    !update_builds_on_stable(op, m))
+	if (!write_is_blind(&op->write) || !update_builds_on_stable(op, m))
 		return;
 
 	/* Only the replicas' memories decide an attempt that a one-round write has replaced, and a cut would weaken their word. */
@@ -340,13 +337,6 @@ static void update_cut_lineage(const struct node_core *core, const struct op *op
 		kept--;
 	if (COVER_IF(kept < r->lin_count, lineage_cut_blind))
 		record_lineage_shorten(r, kept);
-}
-
-/** R, which follows M, remembers if it has only touched the value of a put. */
-static void update_note_touch(const struct node_core *core, const struct record *m, struct record *r)
-{
-	if (r->life.born != 0 && core->map->desc.feature_level >= FEATURE_MERGE_DETAILS)
-		life_note_touch(r, m);
 }
 
 /** Gives R the expanded life of M, if held writes may ever need it. */
@@ -403,13 +393,14 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	bool changes = made.changes;
 	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
 	if (changes || kind == ACCEPT_LANDING)
-		update_cut_lineage(core, op, m, r);
+		update_cut_lineage(op, m, r);
 	else
 		req->replica.adopts = !update_builds_on_stable(op, m);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
-		update_note_touch(core, m, r);
+		if (r->life.born != 0)
+			life_note_touch(r, m);
 		if (r->life.born != 0)
 			doubt_draft(core, op, m, r, made.value);
 		splice = large_value_splice(core, op, m, r);
@@ -418,7 +409,8 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
 		op_rewrite_fill(core, op, m, r);
-		update_note_touch(core, m, r);
+		if (r->life.born != 0)
+			life_note_touch(r, m);
 		splice = large_value_splice(core, op, m, r);
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);

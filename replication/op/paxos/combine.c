@@ -29,7 +29,7 @@ bool combine_fresh_ballot(struct node_core *core, struct op *op, usec_t lead_us,
 	if (!core_fresh_version(core, ret))
 		return false;
 
-	bool combines = op->paxos.turn && combine_is_on(core);
+	bool combines = op->paxos.turn != NULL;
 	if (lead_us > 0 && core_version_ahead(core, lead_us, ret)) {
 		if (combines)
 			op->paxos.turn->reserving = *ret;

@@ -28,11 +28,6 @@
 
 #include "replication/op/op.h"
 
-static inline bool combine_is_on(const struct node_core *core)
-{
-	return core->map->desc.feature_level >= FEATURE_COMBINE;
-}
-
 /** A fresh ballot for OP, up to LEAD_US ahead, with versions reserved below it if OP has a turn. False as core_fresh_version. */
 MUST_USE bool combine_fresh_ballot(struct node_core *core, struct op *op, usec_t lead_us, struct version *ret);
 

@@ -37,8 +37,7 @@ usec_t large_value_extra_us(struct node_core *core, const struct op *op)
 /** The size from which a value of OP is large, or 0. A write pays a ballot for an outdated own replica more often than a lock does. */
 static uint32_t large_size(struct node_core *core, const struct op *op)
 {
-	bool changes_part = op->opcode != OP_GET && !op->any.lands && write_needs_value(&op->write) &&
-			    core->map->desc.feature_level >= FEATURE_SPLICED_WRITES;
+	bool changes_part = op->opcode != OP_GET && !op->any.lands && write_needs_value(&op->write);
 	if (op->opcode != OP_REWRITE && !changes_part)
 		return 0;
 	return BUGGIFY(core, splice_small) ? 1 : op->opcode == OP_REWRITE ? SPLICE_SIZE_MIN : SPLICE_WRITE_MIN;
@@ -74,7 +73,7 @@ struct msg_splice large_value_splice(struct node_core *core, const struct op *op
 				     const struct record *next)
 {
 	uint32_t size = large_size(core, op);
-	if (size == 0 || core->map->desc.feature_level < FEATURE_SPLICE)
+	if (size == 0)
 		return (struct msg_splice){0};
 	return op->opcode == OP_REWRITE ? splice_find(base, next, size) : splice_find_ends(base, next, size);
 }

@@ -119,8 +119,7 @@ bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 {
 	/* A direct write waits in no turn, and collides only with other regions. */
 	bool blind = direct_applies(core, op);
-	if ((blind && distance_span_us(core) == 0) || m->request.forwarded || !is_recoverable(op) ||
-	    !combine_is_on(core))
+	if ((blind && distance_span_us(core) == 0) || m->request.forwarded || !is_recoverable(op))
 		return false;
 	KV_ASSERT((op->level == LEVEL_STRONG || op->any.lands) && row_position(&op->row, core->self) >= 0);
 	int position = nearest_coordinator(core, &op->row, op->row.old);

@@ -115,8 +115,7 @@ static void keep_in_ledger(struct node_core *core, const struct op *op)
 		return;
 
 	/* Its holder keeps it as a loser. */
-	bool is_refused = op->any.too_old || op->any.conflicts;
-	if (is_refused && core->map->desc.feature_level >= FEATURE_MERGE)
+	if (op->any.too_old || op->any.conflicts)
 		return;
 
 	const struct record lost = op_put_record(op, op->any.origin);
@@ -124,9 +123,8 @@ static void keep_in_ledger(struct node_core *core, const struct op *op)
 	/* A flush or an expiry of the write itself raises only the ID of its origin. */
 	bool displaced =
 		op->any.covered.hlc != lost.org.hlc && ledger_judge_late(&lost, &op->best.rec, op->asked_hlc) != 0;
-	if (op->any.too_old || displaced || (op->any.conflicts && !MUTANT(deriveledger)))
-		ledger_add_late(core, &key, &lost, &op->best.rec,
-				op->any.conflicts ? LEDGER_BASE_CHANGED : LEDGER_LATE);
+	if (displaced)
+		ledger_add_late(core, &key, &lost, &op->best.rec, LEDGER_LATE);
 }
 
 /** A delete that was dated anew has replaced the best record, which may be a later write than the delete really is. */
@@ -220,8 +218,7 @@ static void fill_latest(struct node_core *core, struct op *op, const struct reco
 	/* It replaces a value that was touched after it, and origins only rise. */
 	if (version_at_most(r->org, m->org)) {
 		r->org.hlc = m->org.hlc + 1;
-		if (core->map->desc.feature_level >= FEATURE_MERGE_DETAILS)
-			life_keep_intact(r);
+		life_keep_intact(r);
 	}
 
 	/* Its holder has read a copy that this quorum lacks (derived_foreign_base). */

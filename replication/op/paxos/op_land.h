@@ -13,7 +13,7 @@
  * A put below the seal of a key without a value may be older than a purged deletion. It ends with KV_INVALID and OUTCOME_EXPIRED.
  * A LAND has a merging write, and its ballot stores what model/merge.h decides. A put or delete may have the condition of
  * model/derived.h. Either ends with KV_CONDITION_FAILED if it loses, and its holder keeps it. A plain write that a later one has displaced
- * goes into the coordinator's conflict ledger, as all losers do below FEATURE_MERGE.
+ * goes into the coordinator's conflict ledger.
  */
 #ifndef KV_REPLICATION_OP_PAXOS_OP_LAND_H
 #define KV_REPLICATION_OP_PAXOS_OP_LAND_H

@@ -61,9 +61,6 @@ static bool omits_reply(const struct op *op, const struct write_effect *c)
 
 uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c)
 {
-	if (core->map->desc.feature_level < FEATURE_PROMPT_RETRIES)
-		return c->result;
-
 	uint64_t packed;
 	if (omits_reply(op, c) && packed_reply_encode(write_returned(c), &packed))
 		return packed;

@@ -217,8 +217,6 @@ static void sweep_without_patrol(struct sim_pages_clients *all)
 	struct sim *sim = all->sim;
 	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
 		struct node_core *core = n->cores[0].core;
-		if (core && core->map && core->map->desc.feature_level < FEATURE_PAGE_REPAIR)
-			return;
 		if (core)
 			core->config.sweep_round_us = CLEAN_MAX_US;
 	}

@@ -7,6 +7,7 @@
 
 #include "base/mutant.h"
 #include "collection/builder.h"
+#include "replication/op/op.h"
 #include "replication/peers/peers_limits.h"
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_view.h"
@@ -51,6 +52,9 @@ struct world {
 	uint32_t token_count;
 	uint32_t cut; /* bits: nodes that reach no other */
 };
+
+/* Of all clients. Held writes merge in SIM_TXN_BUCKET; a bucket without strong writes has derived writes instead. */
+static uint32_t client_bucket = SIM_TXN_BUCKET;
 
 /* ---- Clients ---- */
 
@@ -112,10 +116,10 @@ static inline struct client *start(struct world *w, uint32_t index, uint32_t nod
 	disconnect(c);
 	c->host = sim_host_of(&w->sim.nodes[node], close_all);
 	resp_pipeline_init(&c->pipeline, &c->host->shards[index % w->sim.options.core_count].engine, is_congested);
-	c->op = (struct resp_op){.events = &events, .bucket = SIM_TXN_BUCKET, .policy = {.level = LEVEL_STRONG}};
+	c->op = (struct resp_op){.events = &events, .bucket = client_bucket, .policy = {.level = LEVEL_STRONG}};
 	if (available)
 		c->op.policy = (struct bucket_policy){.level = LEVEL_EVENTUAL, .acks = ACKS_ANY, .available = true};
-	c->op.policy.strong_writes = true;
+	c->op.policy.strong_writes = client_bucket == SIM_TXN_BUCKET;
 	for (; steps->kind != 0; steps++) {
 		struct buf *bytes = &c->bytes[c->op.step_count];
 		buf_clear(bytes);
@@ -124,7 +128,7 @@ static inline struct client *start(struct world *w, uint32_t index, uint32_t nod
 		c->steps[c->op.step_count] = *steps;
 		c->steps[c->op.step_count].key.data = bytes->data;
 		c->steps[c->op.step_count].value.data = bytes->data + steps->key.size;
-		c->steps[c->op.step_count++].bucket = SIM_TXN_BUCKET;
+		c->steps[c->op.step_count++].bucket = client_bucket;
 	}
 	c->outcome = RUNS;
 	c->passed = 0;
@@ -225,6 +229,34 @@ static inline void settle(struct world *w, uint32_t bits)
 	pass(w, NOTICED_US);
 }
 
+static inline bool node_0_awaits_accepts(const struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->options.core_count; i++) {
+		const struct hmap *ops = &sim->nodes[0].cores[i].core->ops;
+		for (struct hmap_node *node = hmap_first(ops); node; node = hmap_next(ops, node)) {
+			const struct op *op = container_of(node, struct op, node);
+			if (op->phase == PHASE_ACCEPTING && op->bucket == client_bucket && !op->answered)
+				return true;
+		}
+	}
+	return false;
+}
+
+/** Client number INDEX sends the STEPS to node 0, and only that node accepts them. It is cut off from then on. Of three nodes. */
+static inline void start_in_doubt(struct world *w, uint32_t index, const struct txn_step *steps)
+{
+	start(w, index, 0, /* available= */ true, steps);
+	usec_t end_us = w->sim.now_us + NOTICED_US;
+	while (!node_0_awaits_accepts(&w->sim))
+		assert_true(sim_step(&w->sim, end_us));
+
+	sim_node_crash(&w->sim.nodes[1]);
+	sim_node_crash(&w->sim.nodes[2]);
+	settle(w, 1);
+	sim_node_start(&w->sim.nodes[1]);
+	sim_node_start(&w->sim.nodes[2]);
+}
+
 /** As a backup does on node 0. */
 static inline void keep_rows(struct world *w, usec_t until_us)
 {
@@ -263,14 +295,13 @@ static inline bool is_in_ledger(struct world *w, const char *text)
 	return !text;
 }
 
-/** True if TELL ends in a violation, at the feature level LEVEL. */
-static inline bool fails(void (*tell)(struct world *w), uint64_t seed, uint32_t nodes, uint32_t level)
+/** True if TELL ends in a violation. */
+static inline bool fails(void (*tell)(struct world *w), uint64_t seed, uint32_t nodes)
 {
 	struct world *w = xcalloc(1, sizeof *w);
 	struct sim_options options;
 	sim_host_calm_options(seed, nodes, &options);
 	options.mix.held = true;
-	options.levels_behind = feature_level_of(SIM_FEATURES) - level;
 	options.core_count = 2;
 	options.gc_grace_ms = GRACE_MS;
 	options.gc_interval_us = USEC_PER_SEC;
@@ -302,7 +333,7 @@ struct story {
 };
 
 /** Each of the stories passes or, in a build with seeded bugs, fails without its rule. */
-static inline void tell_stories(const struct story *stories, size_t count, uint32_t level, bool hunts)
+static inline void tell_stories(const struct story *stories, size_t count, bool hunts)
 {
 	uint32_t wrong = 0;
 	for (size_t i = 0; i < count; i++) {
@@ -311,7 +342,7 @@ static inline void tell_stories(const struct story *stories, size_t count, uint3
 		assert_true(!hunts || mutant_switch(stories[i].rule));
 		bool has_failed = false;
 		for (uint64_t seed = 1; seed <= (hunts ? HUNT_SEEDS : 1) && !has_failed; seed++)
-			has_failed = fails(stories[i].tell, seed, stories[i].nodes, level);
+			has_failed = fails(stories[i].tell, seed, stories[i].nodes);
 		assert_true(!hunts || mutant_switch(MUTANT_NONE));
 		if (has_failed != hunts)
 			printf("# story %zu has ended wrongly\n", i);

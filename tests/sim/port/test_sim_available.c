@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Level `available` at feature level 7, where held writes do not merge (test_sim_merge.c). KV_SIM_FIRST and KV_SIM_AVAILABLE_SEEDS choose other
- * seeds. Without the latter, a build with seeded bugs checks that the story of each rule fails without it.
+ * Level `available` in a bucket without strong writes, where held writes do not merge (test_sim_merge.c). KV_SIM_FIRST and
+ * KV_SIM_AVAILABLE_SEEDS choose other seeds.
+ * Without the latter, a build with seeded bugs checks that the story of each rule fails without it.
  *
  * Every update appends a token of its own, so a value shows all the writes that it rests on. In a random run, nodes are cut off, killed
  * and healed at any time, while values expire, tombstones are purged and blocks commit. At the end:
@@ -68,63 +69,13 @@ static void a_touch_loses_to_the_delete_of_another_holder(struct world *w)
 	expect(w, 0, "session", NULL);
 }
 
-/* A put of a key without a TTL still wins by its time, and so does one over an update. */
-static void a_put_revives_no_session(struct world *w)
-{
-	STRONG(w, 0, set("ended", "alice", 3600000), set("used", "bob", 3600000), set("plain", "v", 0));
-	settle(w, 1);
-	STRONG(w, 1, del("ended"), touch("used"), del("plain"));
-	for (int twice = 0; twice < 2; twice++) {
-		ASK(w, 0, set("ended", "alice", 3600000));
-		ASK(w, 0, set("used", "later", 3600000), set("plain", "later", 0));
-	}
-	ASK(w, 0, touch("ended"), touch("used"));
-	settle(w, 0);
-	expect(w, 1, "ended", NULL);
-	expect(w, 1, "used", "later");
-	expect(w, 1, "plain", "later");
-	CHECK(w, counts(w).held_conflicts == 1 && is_in_ledger(w, "alice"), "the loss is not reported");
-}
-
-/* The holder restarts in between. Later writes of a counter, or of a key without a TTL, still win. */
-static void the_quorum_revives_no_session(struct world *w)
-{
-	STRONG(w, 0, set("ended", "alice", 3600000), set("counter", "5", 3600000), set("plain", "v", 0));
-	settle(w, 1);
-	ASK(w, 0, del("ended"));
-	ASK(w, 0, del("counter"), del("plain"));
-	sim_node_crash(&w->sim.nodes[0]);
-	sim_node_start(&w->sim.nodes[0]);
-	pass(w, NOTICED_US);
-	STRONG(w, 1, set("ended", "changed", 3600000), append("counter", "0", false), append("plain", "w", false));
-	settle(w, 0);
-	expect(w, 1, "ended", NULL);
-	CHECK(w, is_in_ledger(w, "changed"), "the ledger lacks what the delete has removed");
-	expect(w, 1, "counter", "50");
-	expect(w, 1, "plain", "vw");
-}
-
-/* The backup delays the landing. */
-static void a_put_through_the_holder_follows_its_delete(struct world *w)
-{
-	STRONG(w, 0, set("session", "alice", 3600000));
-	settle(w, 1);
-	ASK(w, 0, del("session"));
-	keep_rows(w, USEC_NEVER);
-	settle(w, 0);
-	ASK(w, 0, set("session", "bob", 3600000));
-	keep_rows(w, 0);
-	pass(w, NOTICED_US);
-	expect(w, 1, "session", "bob");
-}
-
 static void a_touch_outlives_an_expiry_elsewhere(struct world *w)
 {
 	STRONG(w, 0, set("session", "alice", 2 * NOTICED_US / USEC_PER_MSEC));
 	settle(w, 1);
 	ASK(w, 0, touch("session"));
 	pass(w, 2 * NOTICED_US);
-	STRONG(w, 1, append("session", "!", /* if_present= */ true), set("other", "v", 0));
+	STRONG(w, 1, append("session", "!", /* if_present= */ true));
 	expect(w, 1, "session", NULL);
 	settle(w, 0);
 	expect(w, 1, "session", "alice");
@@ -151,19 +102,27 @@ static void a_chain_lands_on_its_own_first_write(struct world *w)
 		expect(w, 1, names[key], "012");
 }
 
-/* The first put is dated ahead, as by a client whose clock is fast. Only the shard of its key learns that time. */
+/* Of five nodes. The first put is dated ahead, as by a client whose clock is fast. Only the shard of its key learns that time. */
 static void a_block_replaces_the_held_write_before_it(struct world *w)
 {
+	/* A replica would store the put as data, and not hold it. */
+	char key[2] = "a";
+	for (;; key[0]++) {
+		const struct row row = core_locate(w->sim.nodes[0].cores[0].core, slice_str(key)).row;
+		if (row_position(&row, 0) < 0)
+			break;
+	}
+
 	settle(w, 1);
 	for (uint32_t shard = 0; shard < 2; shard++) {
 		pass(w, USEC_PER_SEC);
-		struct resp_pipeline *p = &start(w, 0, 0, true, STEPS(set("a", "put", 0)))->pipeline;
+		struct resp_pipeline *p = &start(w, 0, 0, true, STEPS(set(key, "put", 0)))->pipeline;
 		p->level.floor = p->engine->host->clock(p->engine) + hlc_from_ms(MAX_DRIFT_MS / 2);
 		origins_allow_lead(&w->sim.origins, MAX_DRIFT_MS * USEC_PER_MSEC);
 		await(w);
-		start(w, shard, 0, true, STEPS(set("a", "first", 0), set("a", "block", 0)));
+		start(w, shard, 0, true, STEPS(set(key, "first", 0), set(key, "block", 0)));
 		await(w);
-		ASK(w, 0, {STEP_READ, .key = slice_str("a")});
+		ASK(w, 0, {STEP_READ, .key = slice_str(key)});
 		CHECK(w, strcmp(buf_cstr(&w->clients->value), "block") == 0, "a block has no effect");
 	}
 }
@@ -198,25 +157,22 @@ static void a_node_with_other_quorums_evaluates_nothing(struct world *w)
 	CHECK(w, refused > 0, "every key has a quorum");
 }
 
-/* The second update of a key skips PREPARE, so the node's own replica accepts it. */
 static void a_try_in_doubt_is_not_evaluated_again(struct world *w)
 {
-	STRONG(w, 0, append("a", "1", false));
-	STRONG(w, 0, append("a", "2", false));
-	cut(w, 1);
-	CHECK(w, ASK(w, 0, append("a", "3", false)) == UNKNOWN, "the update is not in doubt");
+	STRONG(w, 0, append("a", "12", false));
+	pass(w, NOTICED_US);
+	start_in_doubt(w, 0, STEPS(append("a", "3", false)));
+	await(w);
+	CHECK(w, w->clients->outcome == UNKNOWN, "the update is not in doubt");
 }
 
-/* The held update builds on the try that only its node has. The others' transaction locks the key, so that no ballot will adopt that try. */
+/* The held update builds on the try that only its node has. */
 static void a_retry_does_not_repeat_what_a_held_update_has_read(struct world *w)
 {
-	STRONG(w, 0, append("a", "1", false));
-	STRONG(w, 0, append("a", "2", false));
-	cut(w, 1);
-	start(w, 1, 0, true, STEPS(append("a", "3", false)));
+	STRONG(w, 0, append("a", "12", false));
 	pass(w, NOTICED_US);
+	start_in_doubt(w, 1, STEPS(append("a", "3", false)));
 	start(w, 2, 0, true, STEPS(append("a", "4", false)));
-	start(w, 3, 1, false, STEPS({STEP_READ, .key = slice_str("a")}, set("b", "v", 0)));
 	pass(w, USEC_PER_SEC);
 
 	settle(w, 0);
@@ -227,15 +183,18 @@ static void a_retry_does_not_repeat_what_a_held_update_has_read(struct world *w)
 /* The second holder builds on a try that only it has. That try is later than the origin of the first holder's update, which it never saw. */
 static void an_update_that_a_foreign_base_replaces_is_kept(struct world *w)
 {
-	STRONG(w, 1, append("a", "1", false));
-	STRONG(w, 1, append("a", "2", false));
-	cut(w, 7);
-	CHECK(w, ASK(w, 1, append("a", "3", false)) == UNKNOWN, "the update is not in doubt");
-	CHECK(w, ASK(w, 0, append("a", "first", false)) == HELD, "the first update is not held");
-	CHECK(w, ASK(w, 1, append("a", "second", false)) == HELD, "the second update is not held");
+	STRONG(w, 0, append("a", "12", false));
+	pass(w, NOTICED_US);
+	start_in_doubt(w, 0, STEPS(append("a", "3", false)));
+	await(w);
+	CHECK(w, w->clients->outcome == UNKNOWN, "the update is not in doubt");
+	pass(w, NOTICED_US);
+	settle(w, 7);
+	CHECK(w, ASK(w, 1, append("a", "first", false)) == HELD, "the first update is not held");
+	CHECK(w, ASK(w, 0, append("a", "second", false)) == HELD, "the second update is not held");
 
-	settle(w, 2);
-	expect(w, 0, "a", "12first");
+	settle(w, 1);
+	expect(w, 1, "a", "12first");
 	settle(w, 0);
 	expect(w, 0, "a", "123second");
 	CHECK(w, is_in_ledger(w, "first"), "the loss is not reported");
@@ -246,7 +205,7 @@ static void a_delete_of_an_absent_key_wins_against_a_held_put(struct world *w)
 	settle(w, 1);
 	ASK(w, 0, set("a", "stale", 0), set("b", "stale", 0));
 	STRONG(w, 1, del("a"));
-	STRONG(w, 1, del("b"), del("c"));
+	STRONG(w, 1, del("b"));
 	settle(w, 0);
 	expect(w, 0, "a", NULL);
 	expect(w, 0, "b", NULL);
@@ -258,14 +217,10 @@ static const struct story stories[] = {
 	{one_connection_wins_a_set_nx, 3, MUTANT_derivenocheck},
 	{blocks_lose_no_update, 3, MUTANT_derivelatch},
 	{a_stale_update_yields_and_is_kept, 3, MUTANT_derivebase},
-	{a_stale_update_yields_and_is_kept, 3, MUTANT_deriveledger},
 	{a_touch_loses_to_the_delete_of_another_holder, 3, MUTANT_derivefresh},
-	{a_put_revives_no_session, 3, MUTANT_heldrevive},
-	{the_quorum_revives_no_session, 3, MUTANT_heldlogout},
-	{a_put_through_the_holder_follows_its_delete, 3, MUTANT_heldrelogin},
 	{a_touch_outlives_an_expiry_elsewhere, 3, MUTANT_deriveexpiry},
 	{a_chain_lands_on_its_own_first_write, 5, MUTANT_derivechain},
-	{a_block_replaces_the_held_write_before_it, 3, MUTANT_derivefloor},
+	{a_block_replaces_the_held_write_before_it, 5, MUTANT_derivefloor},
 	{a_queue_is_refused, 3, MUTANT_deriveroot},
 	{a_node_with_other_quorums_evaluates_nothing, 5, MUTANT_derivequorum},
 	{a_try_in_doubt_is_not_evaluated_again, 3, MUTANT_derivedoubt},
@@ -274,14 +229,11 @@ static const struct story stories[] = {
 	{a_delete_of_an_absent_key_wins_against_a_held_put, 3, MUTANT_heldabsent},
 };
 
-static void the_stories_are_clean(void **state)
-{
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_AVAILABLE, /* hunts= */ false);
-}
+static void the_stories_are_clean(void **state) { tell_stories(stories, ARRAY_SIZE(stories), /* hunts= */ false); }
 
 static void each_story_needs_its_rule(void **state)
 {
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_AVAILABLE, /* hunts= */ true);
+	tell_stories(stories, ARRAY_SIZE(stories), /* hunts= */ true);
 }
 
 /* ---- Random runs ---- */
@@ -402,7 +354,7 @@ static void a_batch_of_seeds_erases_no_update_and_revives_no_session(void **stat
 		 count = batch_length("KV_SIM_AVAILABLE_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		failures += fails(run_at_random, seed, seed % 4 == 0 ? 5 : 3, FEATURE_AVAILABLE);
+		failures += fails(run_at_random, seed, seed % 4 == 0 ? 5 : 3);
 	assert_int_equal(failures, 0);
 }
 
@@ -434,7 +386,7 @@ static void no_update_loses_to_its_own_node_as_an_outage_ends(void **state)
 {
 	uint32_t failures = 0;
 	for (uint64_t seed = 1; seed <= BUSY_SEEDS; seed++)
-		failures += fails(end_outages_under_load, seed, /* nodes= */ 3, FEATURE_AVAILABLE);
+		failures += fails(end_outages_under_load, seed, /* nodes= */ 3);
 	assert_int_equal(failures, 0);
 }
 
@@ -445,6 +397,7 @@ int main(void)
 		cmocka_unit_test(no_update_loses_to_its_own_node_as_an_outage_ends),
 		cmocka_unit_test(a_batch_of_seeds_erases_no_update_and_revives_no_session)};
 	static const struct CMUnitTest hunts[] = {cmocka_unit_test(each_story_needs_its_rule)};
+	client_bucket = 0;
 	if (mutant_is_built() && !getenv("KV_SIM_AVAILABLE_SEEDS"))
 		return test_run("sim_available", hunts);
 	return test_run("sim_available", tests);

@@ -351,7 +351,6 @@ static bool fails(uint64_t seed)
 	sim_options_make_port(&options);
 	options.ops_max = 0;
 	options.mix.page_size = COLL_PAGE_SIZE; /* then the cluster never becomes a standby */
-	options.levels_behind = seed % 3 == 0 ? feature_level_of(SIM_FEATURES) - FEATURE_DELETION_LISTS : 0;
 	sim_init(&w->sim, &options);
 	simulate(w);
 	for (uint32_t i = 0; i < options.node_count; i++)
@@ -375,8 +374,7 @@ static void a_batch_of_seeds_deletes_all_keys_or_none(void **state)
 	if (count == 1)
 		return;
 	assert_true(batch_hit("deletion_guessed_wrongly") && batch_hit("deletion_list_finished"));
-	assert_true(count < SEEDS_DEFAULT ||
-		    (batch_hit("deletion_lacks_floors") && batch_hit("deletion_by_version")));
+	assert_true(count < SEEDS_DEFAULT || batch_hit("deletion_lacks_floors"));
 }
 
 static void seeded_bugs_are_noticed(void **state)

@@ -327,33 +327,11 @@ static void the_later_set_wins_against_touches_only(struct world *w)
 	CHECK(w, counts(w).held_losers == 1, "not just the SET before the APPEND has lost");
 }
 
-static bool node_0_awaits_accepts(const struct sim *sim)
-{
-	for (uint32_t i = 0; i < sim->options.core_count; i++) {
-		const struct hmap *ops = &sim->nodes[0].cores[i].core->ops;
-		for (struct hmap_node *node = hmap_first(ops); node; node = hmap_next(ops, node)) {
-			const struct op *op = container_of(node, struct op, node);
-			if (op->phase == PHASE_ACCEPTING && op->bucket == SIM_TXN_BUCKET && !op->answered)
-				return true;
-		}
-	}
-	return false;
-}
-
 /** Only node 0 accepts the STEPS, and their client sends them again. The others then add MEMBER to the cart. */
 static void repeat_after_doubt(struct world *w, const struct txn_step *steps, const char *member)
 {
 	pass(w, NOTICED_US);
-	start(w, 0, 0, /* available= */ true, steps);
-	usec_t end_us = w->sim.now_us + NOTICED_US;
-	while (!node_0_awaits_accepts(&w->sim))
-		assert_true(sim_step(&w->sim, end_us));
-
-	sim_node_crash(&w->sim.nodes[1]);
-	sim_node_crash(&w->sim.nodes[2]);
-	settle(w, 1);
-	sim_node_start(&w->sim.nodes[1]);
-	sim_node_start(&w->sim.nodes[2]);
+	start_in_doubt(w, 0, steps);
 	await(w);
 	CHECK(w, w->clients->outcome == UNKNOWN, "the first try is not in doubt");
 	CHECK(w, ask(w, 0, /* available= */ true, steps) == HELD, "the repeat is not held");
@@ -576,17 +554,11 @@ static const struct story stories[] = {
 	{a_fast_clock_deletes_no_later_value, 3, MUTANT_mergeclock},
 };
 
-static void the_stories_are_clean(void **state)
-{
-	tell_stories(stories, ARRAY_SIZE(stories), feature_level_of(SIM_FEATURES), /* hunts= */ false);
-
-	/* Its rows have no arrivals. */
-	assert_false(fails(a_fast_clock_deletes_no_later_value, /* seed= */ 1, 3, FEATURE_MERGE_DETAILS));
-}
+static void the_stories_are_clean(void **state) { tell_stories(stories, ARRAY_SIZE(stories), /* hunts= */ false); }
 
 static void each_story_needs_its_rule(void **state)
 {
-	tell_stories(stories, ARRAY_SIZE(stories), FEATURE_MERGE_DETAILS, /* hunts= */ true);
+	tell_stories(stories, ARRAY_SIZE(stories), /* hunts= */ true);
 }
 
 /* ---- The shop ---- */
@@ -734,12 +706,10 @@ static void run_shop(struct world *w)
 static void a_batch_of_seeds_loses_no_order_and_revives_no_session(void **state)
 {
 	static const uint32_t sizes[] = {3, 5, 6};
-	const uint32_t levels[] = {FEATURE_MERGE, FEATURE_MERGE_DETAILS, feature_level_of(SIM_FEATURES)};
 	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_length("KV_SIM_MERGE_SEEDS", SEEDS_DEFAULT);
 	uint32_t failures = 0;
 	for (uint64_t seed = first; seed < first + count; seed++)
-		failures += fails(run_shop, seed, sizes[seed % ARRAY_SIZE(sizes)],
-				  levels[seed / ARRAY_SIZE(sizes) % ARRAY_SIZE(levels)]);
+		failures += fails(run_shop, seed, sizes[seed % ARRAY_SIZE(sizes)]);
 	assert_int_equal(failures, 0);
 }
 

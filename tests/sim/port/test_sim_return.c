@@ -92,7 +92,7 @@ static void read_on_the_last_of_five(struct world *w)
 static void check(void (*tell)(struct world *w), uint32_t nodes)
 {
 	for (uint64_t seed = 1; seed <= SEEDS; seed++)
-		assert_false(fails(tell, seed, nodes, FEATURE_MERGE));
+		assert_false(fails(tell, seed, nodes));
 }
 
 static void a_restarted_node_overtakes_no_held_write(void **state) { check(restart_the_others, 3); }

@@ -22,7 +22,7 @@
 #define SIM_KEYS_MAX    5u
 #define SIM_REGIONS     3u
 #define SIM_SKIPS_MAX   32u
-#define SIM_FEATURES    2047u /* what every node can do: all levels up to 11 */
+#define SIM_FEATURES    4095u /* what every node can do: all levels up to 12 */
 
 /* Classes of what makes a run hard, by the names that --without takes. */
 #define SIM_CLASSES(X)                                                                                             \
@@ -113,10 +113,9 @@ struct sim_options {
 	uint32_t replicas;   /* 3, sometimes 5 */
 	uint32_t core_count; /* cores a node, 1 or 2 */
 	uint32_t partitions;
-	uint32_t levels_behind; /* of the map that they start with, as before an upgrade is finalized */
-	bool form;              /* empty nodes and a CLUSTER_INIT; otherwise they start with a map */
-	bool founds;            /* empty nodes form it and join it by themselves (founding/) */
-	uint32_t ops_max;       /* core limits; 0 = default */
+	bool form;        /* empty nodes and a CLUSTER_INIT; otherwise they start with a map */
+	bool founds;      /* empty nodes form it and join it by themselves (founding/) */
+	uint32_t ops_max; /* core limits; 0 = default */
 	uint32_t slots_max;
 	uint64_t hints_max;
 	uint32_t record_cache_bytes; /* 0: none */

@@ -39,7 +39,7 @@ const struct sim_workload sim_workloads[SIM_WORKLOADS_MAX] = {
 	{"ranges", "a further client runs ordered scans, and nodes rebuild their indexes",
 	 .apply = sim_options_add_ranges},
 
-	{"available", "sessions and updates without a quorum, at feature level 7", .cases = BATCH},
+	{"available", "sessions and updates without a quorum, where held writes do not merge", .cases = BATCH},
 	{"backup", "a restore of a quorum's disks is compared with strong reads", .cases = BATCH},
 	{"chains", "pipelined writes of one key keep their order", .cases = "a_batch_of_seeds_keeps_the_order"},
 	{"deletions", "scripts delete many keys at once", .cases = BATCH},

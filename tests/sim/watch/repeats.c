@@ -148,7 +148,7 @@ void sim_repeats_check(struct sim *sim)
 	const struct map_desc *map = &sim->maps.newest->desc;
 	/* The cluster must be able to do without a node, and short journals end in a resync. */
 	if (sim->watchers.count == 0 || sim->verdict.violated || map->replicas < 3 || sim->lost_count > 0 ||
-	    map->feature_level < FEATURE_WATCH_LATE || sim_watchers_age_ms(&sim->options) != 0)
+	    sim_watchers_age_ms(&sim->options) != 0)
 		return;
 	struct act a = {.sim = sim,
 			.token = TOKEN_FIRST,

@@ -120,7 +120,7 @@ static void draw_replies(const struct sim *sim, struct history_op *op)
 {
 	const struct sim_options *o = &sim->options;
 	uint32_t number = o->op_count - sim->work.ops_left;
-	if (op->kind != HISTORY_GET || op->level != HISTORY_EVENTUAL || o->levels_behind > 0 || number % 4 == 0)
+	if (op->kind != HISTORY_GET || op->level != HISTORY_EVENTUAL || number % 4 == 0)
 		return;
 
 	op->replies = (enum history_replies)op->acks;

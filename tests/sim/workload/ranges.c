@@ -56,7 +56,7 @@ static void ask(struct sim *sim)
 	struct range_page *page = &s->page;
 	page->node = sim_node_left(sim, (uint16_t)rng_below(&s->rng, sim->options.node_count));
 	page->replies = HISTORY_REPLIES_DEFAULT;
-	if (page->level == HISTORY_EVENTUAL && sim->options.levels_behind == 0)
+	if (page->level == HISTORY_EVENTUAL)
 		page->replies = (enum history_replies)rng_below(&s->rng, HISTORY_REPLIES_ALL + 1);
 
 	struct history_op get = {.index = (uint32_t)s->asked,

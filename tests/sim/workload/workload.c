@@ -99,9 +99,9 @@ static void fill_condition(const struct sim_client *c, const struct history_cond
 }
 
 /* A third of the writes name a short direct window, the same in every try. OUTCOME does not know which. */
-static uint32_t window_of(const struct sim *sim, const struct sim_client *c, const struct history_op *op)
+static uint32_t window_of(const struct sim_client *c, const struct history_op *op)
 {
-	bool may_choose = c->t0 != 0 && op->kind != HISTORY_ASK && sim->options.levels_behind == 0;
+	bool may_choose = c->t0 != 0 && op->kind != HISTORY_ASK;
 	return may_choose && op->index % 3 == 2 ? DIRECT_WINDOW_SHORT_MS : 0;
 }
 
@@ -174,7 +174,7 @@ static void fill_request(struct sim *sim, struct sim_client *c, struct history_o
 	if (op->kind != HISTORY_GET) {
 		r->rid = c->rid;
 		r->t0 = c->t0;
-		r->window_ms = window_of(sim, c, op);
+		r->window_ms = window_of(c, op);
 		r->after = history_is_strong(op) ? c->clock.eventual : 0;
 		if (MUTANT(norid) && op->attempts > 1)
 			r->rid.client = op->attempts;

@@ -3,6 +3,7 @@
 
 #include "replication/cluster/driver.h"
 #include "replication/core/core.h"
+#include "replication/index/due.h"
 #include "replication/replica/partition.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
@@ -125,8 +126,17 @@ static void carry_out(struct cluster *c, node_id i)
 	actions_reset(&n->actions);
 }
 
+static void stall_due_build(struct due *d)
+{
+	for (uint32_t p = 0; p < d->count; p++)
+		d->of[p].state = DUE_BUILDING;
+	d->settled = true;
+}
+
 void step(struct cluster *c, node_id i, struct node_event *ev)
 {
+	if (c->lacks_due_index)
+		stall_due_build(c->nodes[i].core->due);
 	ev->now = now_of(c, i);
 	node_core_step(c->nodes[i].core, ev, &c->nodes[i].actions);
 	carry_out(c, i);
@@ -248,7 +258,6 @@ void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 {
 	struct node *n = &c->nodes[i];
 	struct core_config config = host_config(i, ++n->incarnation, map);
-	config.features = c->features;
 	config.keeps_spare = c->keeps_spare;
 	config.hlc_limit = disk_hlc_limit(n->store, 1);
 	config.hints_max = c->hints_max;

@@ -74,8 +74,8 @@ struct cluster {
 	struct rule rules[RULES];
 	size_t rule_count;
 	uint64_t hints_max;
-	uint64_t features;         /* of nodes that start */
-	bool keeps_spare;          /* the same */
+	bool keeps_spare;          /* of nodes that start */
+	bool lacks_due_index;      /* its build never ends, as on a low disk */
 	size_t record_cache_bytes; /* 0: none */
 	uint64_t digest_key;       /* 0: nodes that start make no offers */
 	uint32_t gc_grace_ms;      /* 0: the default */

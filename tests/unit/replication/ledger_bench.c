@@ -122,6 +122,8 @@ static void confirm_clock(struct bench *b)
 	for (node_id i = 1; i < NODES; i++) {
 		struct msg answer = {
 			.opcode = OP_HEARTBEAT, .reply = true, .hlc = hlc_from_wall_us(now_of(b).wall_us)};
+		answer.shard = b->shard;
+		answer.heartbeat.map_epoch = 1;
 		struct node_event ev = {.kind = EV_MESSAGE, .message = {i, &answer, b->mono_us}};
 		bench_step(b, &ev);
 	}

@@ -63,7 +63,7 @@ static void a_look_makes_no_slot_and_writes_nothing(void **state)
 	struct core_stats after = stats_of(c, 1);
 	assert_int_equal(after.slots, 0);
 	assert_int_equal(after.disk_writes, before.disk_writes);
-	assert_int_equal(after.disk_reads, before.disk_reads + 2);
+	assert_int_equal(after.disk_reads, before.disk_reads + 4); /* the record and the held write of each */
 	cluster_free(c);
 }
 

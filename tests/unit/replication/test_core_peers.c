@@ -219,6 +219,7 @@ static void a_restart_seen_first_by_heartbeat_is_no_copied_data_directory(void *
 	hello.index = 1;
 	hello.incarnation = 1;
 	hello.boot_nonce = 11;
+	hello.features = HOST_FEATURES;
 	struct error err = {0};
 	assert_int_equal(hello_admit(c->nodes[0].core, &hello, &err), KV_OK);
 	/* With several cores a node, another link of the restarted peer may be admitted by another core first. */

@@ -161,11 +161,9 @@ static uint64_t owed_to_itself(const struct cluster *c, node_id i)
 	return stats.peers[i].hints_pending + stats.peers[i].partitions_dirty;
 }
 
-static struct cluster *cluster_at_level(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->features = UINT64_MAX;
-	c->map.feature_level = level;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, 3 * USEC_PER_SEC);
@@ -174,7 +172,7 @@ static struct cluster *cluster_at_level(uint32_t level)
 
 static void a_full_coordinator_knows_what_it_lacks_even_after_a_restart(void **state)
 {
-	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS);
+	struct cluster *c = settled_cluster();
 	c->nodes[2].disk_low = true;
 	pass(c, 3 * USEC_PER_SEC);
 	assert_int_equal(call(c, 2, OP_PUT, "strong", "v", strong), KV_OK);
@@ -200,7 +198,7 @@ static void a_full_coordinator_knows_what_it_lacks_even_after_a_restart(void **s
 
 static void a_coordinator_whose_replica_was_too_late_hints_itself(void **state)
 {
-	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS);
+	struct cluster *c = settled_cluster();
 	c->nodes[2].hold_reads = true;
 	assert_int_equal(call(c, 2, OP_PUT, "k", "v", eventual_majority), KV_OK);
 	pass(c, 10 * USEC_PER_SEC);
@@ -209,17 +207,6 @@ static void a_coordinator_whose_replica_was_too_late_hints_itself(void **state)
 	c->nodes[2].hold_reads = false;
 	pass(c, 5 * USEC_PER_SEC);
 	assert_slice_equal(on_disk(c, 2, "k").value, slice_str("v"));
-	assert_int_equal(owed_to_itself(c, 2), 0);
-	cluster_free(c);
-}
-
-static void no_own_hint_is_stored_while_a_rollback_is_possible(void **state)
-{
-	struct cluster *c = cluster_at_level(FEATURE_OWN_HINTS - 1);
-	c->nodes[2].disk_low = true;
-	pass(c, 3 * USEC_PER_SEC);
-	assert_int_equal(call(c, 2, OP_PUT, "k", "v", strong), KV_OK);
-	pass(c, 3 * USEC_PER_SEC);
 	assert_int_equal(owed_to_itself(c, 2), 0);
 	cluster_free(c);
 }
@@ -236,7 +223,6 @@ int main(void)
 		cmocka_unit_test(expired_values_are_purged_although_a_full_replica_missed_writes),
 		cmocka_unit_test(a_full_coordinator_knows_what_it_lacks_even_after_a_restart),
 		cmocka_unit_test(a_coordinator_whose_replica_was_too_late_hints_itself),
-		cmocka_unit_test(no_own_hint_is_stored_while_a_rollback_is_possible),
 	};
 	return test_run("full_disks", tests);
 }

@@ -520,12 +520,9 @@ static void whatever_happens_maps_follow_the_rules_and_an_end_is_reached(void **
 	}
 }
 
-static void more_partitions_move_at_a_time_once_all_nodes_can_do_that(void **state)
+static void more_partitions_move_at_a_time_in_a_larger_map(void **state)
 {
-	struct map_desc map = {
-		.partitions = PARTITIONS_DEFAULT, .node_count = 4, .feature_level = FEATURE_SETTINGS};
-	assert_int_equal(driver_moves_max(&map), MOVES_NARROW_MAX);
-	map.feature_level = FEATURE_WIDE_MOVES;
+	struct map_desc map = {.partitions = PARTITIONS_DEFAULT, .node_count = 4};
 	assert_int_equal(driver_moves_max(&map), MOVES_WIDE_MAX);
 	map.partitions = PARTITIONS_MIN;
 	assert_int_equal(driver_moves_max(&map), MOVES_NARROW_MAX);
@@ -563,7 +560,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_nodes_send_at_once_and_each_gives_neighbouring_partitions),
-		cmocka_unit_test(more_partitions_move_at_a_time_once_all_nodes_can_do_that),
+		cmocka_unit_test(more_partitions_move_at_a_time_in_a_larger_map),
 		cmocka_unit_test(a_cluster_that_is_as_it_should_be_gets_no_map),
 		cmocka_unit_test(nodes_that_join_get_their_share_and_nothing_moves_twice),
 		cmocka_unit_test(nodes_of_which_no_majority_answers_do_not_become_voters),

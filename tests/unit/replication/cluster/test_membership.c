@@ -636,18 +636,21 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 	struct change_order finalize = {.kind = CHANGE_FINALIZE, .node = NODE_NONE, .live = live};
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_NOTHING);
 	for (node_id i = 0; i < 3; i++) {
-		struct change_order told = {
-			.kind = CHANGE_ADDRESS, .node = i, .live = live, .features = i == 1 ? 1 : 3};
+		struct change_order told = {.kind = CHANGE_ADDRESS,
+					    .node = i,
+					    .live = live,
+					    .features = i == 1 ? HOST_FEATURES * 2 + 1 : HOST_FEATURES * 4 + 3};
 		assert_int_equal(change_apply(&draft, &told, &err), CHANGE_DRAFTED);
 		assert_int_equal(change_apply(&draft, &told, &err), CHANGE_NOTHING);
 	}
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "supports feature level 1, but others support 2"));
-	assert_int_equal(draft.desc.feature_level, 0);
-	struct change_order told = {.kind = CHANGE_ADDRESS, .node = 1, .live = live, .features = 3};
+	assert_non_null(strstr(err.message, "supports feature level 13, but others support 14"));
+	assert_int_equal(draft.desc.feature_level, LEVEL_ADOPTED);
+	struct change_order told = {
+		.kind = CHANGE_ADDRESS, .node = 1, .live = live, .features = HOST_FEATURES * 4 + 3};
 	assert_int_equal(change_apply(&draft, &told, &err), CHANGE_DRAFTED);
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_DRAFTED);
-	assert_int_equal(draft.desc.feature_level, 2);
+	assert_int_equal(draft.desc.feature_level, LEVEL_ADOPTED + 2);
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_NOTHING);
 
 	draft.desc.epoch++;
@@ -657,7 +660,8 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 	assert_int_equal(cluster_map_check_next(&draft.desc, &after, &err), KV_INVALID);
 	assert_non_null(strstr(err.message, "cannot decrease"));
 
-	struct change_order add_old = {.kind = NODE_ADD, .node = NODE_NONE, .live = live, .self = {.features = 1}};
+	struct change_order add_old = {
+		.kind = NODE_ADD, .node = NODE_NONE, .live = live, .self = {.features = HOST_FEATURES}};
 	add_old.self.uuid.bytes[0] = 77;
 	add_old.self.peer_address = slice_str("n9");
 	assert_int_equal(change_apply(&draft, &add_old, &err), CHANGE_REFUSED);
@@ -665,7 +669,7 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 	bed_free(b);
 }
 
-static void settings_are_in_the_map_from_the_level_that_brought_them(void **state)
+static void a_change_of_one_setting_and_a_finalize_keep_the_others(void **state)
 {
 	struct bed *b = bed_new(3, 3);
 	CLEANUP(map_draft_release) struct map_draft draft;
@@ -675,23 +679,14 @@ static void settings_are_in_the_map_from_the_level_that_brought_them(void **stat
 	struct error err = {0};
 	struct change_order set = {
 		.kind = CHANGE_SETTINGS, .node = NODE_NONE, .live = live, .settings = {.deletes_keep_ms = 5000}};
-	assert_int_equal(change_apply(&draft, &set, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "kvctl upgrade finalize"));
-	for (node_id i = 0; i < 3; i++)
-		draft.nodes[i].features = 3;
-	struct change_order finalize = {.kind = CHANGE_FINALIZE,
-					.node = NODE_NONE,
-					.live = live,
-					.settings = {.deletes_keep_ms = 9000, .value_size_max = 2048}};
-	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_DRAFTED);
-	assert_int_equal(now->deletes_keep_ms, 9000);
+	draft.desc.settings = (struct map_settings){.deletes_keep_ms = 9000, .value_size_max = 2048};
 	assert_int_equal(change_apply(&draft, &set, &err), CHANGE_DRAFTED);
 	assert_int_equal(change_apply(&draft, &set, &err), CHANGE_NOTHING);
 	assert_int_equal(now->deletes_keep_ms, 5000);
 	assert_int_equal(now->value_size_max, 2048);
-	/* A later level does not take them from a node's file again. */
+	struct change_order finalize = {.kind = CHANGE_FINALIZE, .node = NODE_NONE, .live = live};
 	for (node_id i = 0; i < 3; i++)
-		draft.nodes[i].features = 7;
+		draft.nodes[i].features = HOST_FEATURES * 2 + 1;
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_DRAFTED);
 	assert_int_equal(now->deletes_keep_ms, 5000);
 	bed_free(b);
@@ -755,7 +750,7 @@ int main(void)
 		cmocka_unit_test(a_plan_needs_a_majority_of_those_who_decide_on_the_map),
 		cmocka_unit_test(a_plan_tells_what_may_be_lost_meanwhile),
 		cmocka_unit_test(levels_rise_when_every_node_can_and_never_fall),
-		cmocka_unit_test(settings_are_in_the_map_from_the_level_that_brought_them),
+		cmocka_unit_test(a_change_of_one_setting_and_a_finalize_keep_the_others),
 		cmocka_unit_test(a_drain_is_one_map_and_takes_no_other_change_along),
 	};
 	return test_run("membership", tests);

@@ -42,7 +42,7 @@ static void bed_init(struct bed *b, uint32_t count, uint32_t replicas, uint32_t 
 	assert_int_equal(placement_plan(&in, b->plan, NULL), KV_OK);
 	struct map_desc desc = {.cluster = {{9}},
 				.epoch = 1,
-				.feature_level = FEATURE_SHAPE,
+				.feature_level = LEVEL_ADOPTED,
 				.partitions = PARTITIONS,
 				.replicas = replicas,
 				.node_count = count,
@@ -225,18 +225,6 @@ static void a_weight_and_a_zone_count_from_the_commit(void **state)
 	cluster_map_free(b.map);
 }
 
-static void nothing_is_staged_before_the_upgrade_is_final(void **state)
-{
-	struct bed b;
-	bed_init(&b, 5, 3, 1);
-	b.map->desc.feature_level = FEATURE_SHAPE - 1;
-	assert_int_equal(APPLY(&b, CHANGE_REPLICAS, .replicas = 5), CHANGE_REFUSED);
-	assert_int_equal(APPLY(&b, NODE_WEIGHT, .weight = 5), CHANGE_REFUSED);
-	assert_int_equal(APPLY(&b, NODE_ZONE, .zone = slice_str("z")), CHANGE_REFUSED);
-	assert_non_null(strstr(b.err.message, "upgrade finalize"));
-	cluster_map_free(b.map);
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -246,7 +234,6 @@ int main(void)
 		cmocka_unit_test(a_change_can_be_turned_round_half_way),
 		cmocka_unit_test(what_is_staged_counts_when_nodes_are_counted),
 		cmocka_unit_test(a_weight_and_a_zone_count_from_the_commit),
-		cmocka_unit_test(nothing_is_staged_before_the_upgrade_is_final),
 	};
 	return test_run("shape", tests);
 }

@@ -11,11 +11,9 @@
 
 static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
 
-static struct cluster *cluster_at(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(REPLICAS);
-	c->features = UINT64_MAX;
-	c->map.feature_level = level;
 	for (node_id i = 0; i < REPLICAS; i++)
 		start_node(c, i, &c->map);
 	pass(c, USEC_PER_SEC);
@@ -39,7 +37,7 @@ static uint32_t tombstones(const struct cluster *c, const char *key)
 
 static void an_expiry_costs_one_ballot_and_no_scan(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	struct cluster *c = settled_cluster();
 	put(c, "ends", PAGE, 1000);
 	put(c, "small", "1", 1000);
 	put(c, "renewed", PAGE, 1000);
@@ -69,7 +67,7 @@ static void put_all(struct cluster *c, uint32_t count, uint64_t ttl_ms)
 
 static void keys_that_end_together_are_read_a_few_at_first(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	struct cluster *c = settled_cluster();
 	put_all(c, 600, 1000);
 	drop(c, ANY, ANY, OP_READ, FOR_REQUESTS);
 	pass(c, 1200 * USEC_PER_MSEC);
@@ -86,7 +84,7 @@ static void keys_that_end_together_are_read_a_few_at_first(void **state)
 
 static void a_key_that_finds_no_memory_expires_with_its_leaf(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	struct cluster *c = settled_cluster();
 	for (node_id i = 0; i < REPLICAS; i++)
 		c->nodes[i].core->feed->expiry.keys_size += (size_t)EXPIRY_KEYS_SIZE_MAX / 4 * 3;
 	put(c, "k", PAGE, 1000);
@@ -99,7 +97,7 @@ static void a_key_that_finds_no_memory_expires_with_its_leaf(void **state)
 static void any_quorum_expires_a_value_also_after_a_restart_and_an_outage(void **state)
 {
 	for (node_id down = 0; down < REPLICAS; down++) {
-		struct cluster *c = cluster_at(FEATURE_RESCUE);
+		struct cluster *c = settled_cluster();
 		put(c, "k", PAGE, 5000);
 		for (node_id i = 0; i < REPLICAS; i++)
 			crash(c, i);
@@ -117,7 +115,7 @@ static void any_quorum_expires_a_value_also_after_a_restart_and_an_outage(void *
 
 static void an_expiry_displaces_no_eventual_write_that_it_missed(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	struct cluster *c = settled_cluster();
 	put(c, "k", PAGE, 1000);
 	drop(c, 1, ANY, ANY, FOR_BOTH);
 	drop(c, ANY, 1, ANY, FOR_BOTH);
@@ -127,20 +125,6 @@ static void an_expiry_displaces_no_eventual_write_that_it_missed(void **state)
 	heal(c);
 	pass(c, 20 * USEC_PER_SEC);
 	assert_reads(c, 0, "k", "newer");
-	cluster_free(c);
-}
-
-static void values_wait_for_the_level_that_protects_such_a_write(void **state)
-{
-	struct cluster *c = cluster_at(FEATURE_RESCUE - 1);
-	put(c, "k", PAGE, 1000);
-	pass(c, 3 * USEC_PER_SEC);
-	assert_int_equal(tombstones(c, "k"), 0);
-	c->map.feature_level++;
-	c->map.epoch++;
-	give_map_to_all(c);
-	pass(c, GC_INTERVAL_US + 3 * USEC_PER_SEC);
-	assert_int_equal(tombstones(c, "k"), REPLICAS);
 	cluster_free(c);
 }
 
@@ -163,7 +147,7 @@ static void assert_shows(struct cluster *c, bool alive)
 static void a_clock_that_is_ahead_expires_nothing_early(void **state)
 {
 	for (int one_down = 0; one_down <= 1; one_down++) {
-		struct cluster *c = cluster_at(FEATURE_RESCUE);
+		struct cluster *c = settled_cluster();
 		put(c, "k", PAGE, 30000);
 		if (one_down)
 			crash(c, 2);
@@ -181,7 +165,7 @@ static void a_clock_that_is_ahead_expires_nothing_early(void **state)
 
 static void a_clock_that_is_behind_keeps_nothing_alive(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_RESCUE);
+	struct cluster *c = settled_cluster();
 	put(c, "k", "1", 15000);
 	crash(c, 0);
 	pass(c, 20 * USEC_PER_SEC);
@@ -203,7 +187,6 @@ int main(void)
 		cmocka_unit_test(a_key_that_finds_no_memory_expires_with_its_leaf),
 		cmocka_unit_test(any_quorum_expires_a_value_also_after_a_restart_and_an_outage),
 		cmocka_unit_test(an_expiry_displaces_no_eventual_write_that_it_missed),
-		cmocka_unit_test(values_wait_for_the_level_that_protects_such_a_write),
 		cmocka_unit_test(a_clock_that_is_ahead_expires_nothing_early),
 		cmocka_unit_test(a_clock_that_is_behind_keeps_nothing_alive),
 	};

@@ -24,19 +24,17 @@ static void start_all(struct cluster *c)
 	wait_ms(c, 2000);
 }
 
-static struct cluster *cluster_with(uint32_t level, uint32_t grace_ms)
+static struct cluster *cluster_with(uint32_t grace_ms)
 {
 	struct cluster *c = cluster_make(REPLICAS);
-	c->features = UINT64_MAX;
 	c->save_maps = true;
-	c->map.feature_level = level;
 	c->gc_grace_ms = grace_ms;
 	c->gc_interval_us = USEC_PER_SEC;
 	start_all(c);
 	return c;
 }
 
-static struct cluster *cluster_at(uint32_t level) { return cluster_with(level, GRACE_MS); }
+static struct cluster *settled_cluster(void) { return cluster_with(GRACE_MS); }
 
 static void put(struct cluster *c, const char *key, const char *value, uint32_t ttl_ms)
 {
@@ -50,7 +48,7 @@ static void remove_rows(struct node *n, struct slice first, struct slice end)
 	assert_int_equal(store_remove_range(n->store, STORE_TREE, first, end), KV_OK);
 }
 
-enum mishap { NONE, UPGRADE, INDEX_LOST, ROWS_LOST, ROWS_DAMAGED };
+enum mishap { NONE, INDEX_LOST, ROWS_LOST, ROWS_DAMAGED };
 
 static void befall(struct node *n, enum mishap mishap)
 {
@@ -90,18 +88,14 @@ static void fill(struct cluster *c)
 /** The restart empties the heap of expiry, so that only the index knows the keys. */
 static bool keys_end_after(enum mishap mishap)
 {
-	struct cluster *c = cluster_at(mishap == UPGRADE ? FEATURE_DUE - 1 : FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	fill(c);
 	wait_ms(c, 2000);
 	for (node_id i = 0; i < REPLICAS; i++) {
-		assert_int_equal(c->nodes[i].due_changes == 0, mishap == UPGRADE);
 		crash(c, i);
 		befall(&c->nodes[i], mishap);
 	}
 	start_all(c);
-	c->map.epoch = core_epoch(c->nodes[0].core) + 1;
-	c->map.feature_level = FEATURE_DUE;
-	give_map_to_all(c);
 	wait_ms(c, TTL_MS - 4500);
 	assert_false(on_disk(c, 0, "shortened").tombstone || on_disk(c, 0, "extended").tombstone);
 	wait_ms(c, 1500);
@@ -124,8 +118,6 @@ static bool keys_end_after(enum mishap mishap)
 
 static void a_restart_expiry_and_purges_scan_no_record(void **state) { assert_true(keys_end_after(NONE)); }
 
-static void an_older_store_gets_the_index(void **state) { assert_true(keys_end_after(UPGRADE)); }
-
 static void a_lost_index_is_built_again(void **state) { assert_true(keys_end_after(INDEX_LOST)); }
 
 static void a_damaged_index_is_built_again(void **state) { assert_true(keys_end_after(ROWS_DAMAGED)); }
@@ -145,7 +137,7 @@ static void seeded_bugs_of_the_index_are_noticed(void **state)
 
 static void touching_a_session_writes_next_to_no_rows(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	struct rng rng;
 	rng_init(&rng, 1);
 	put(c, "session", LARGE, HOUR_MS);
@@ -178,7 +170,7 @@ static void dropping_a_small_bucket_scans_no_record(void **state)
 {
 	enum { BUCKET = 9, MANY = 8 * OTHERS };
 	const struct msg_request in_bucket = {.level = LEVEL_STRONG, .bucket = BUCKET};
-	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	put_others(c, MANY);
 	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .number = BUCKET});
 	assert_int_equal(call(c, 0, OP_PUT, "value", "v", in_bucket), KV_OK);
@@ -195,7 +187,7 @@ static void dropping_a_small_bucket_scans_no_record(void **state)
 
 static void a_new_quota_ends_values_that_were_left_to_the_purge(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	put(c, "small", "v", 100);
 	wait_ms(c, 2000);
 	assert_false(on_disk(c, 0, "small").tombstone);
@@ -232,7 +224,7 @@ static void restart_all(struct cluster *c)
 
 static void a_ttl_that_ends_early_takes_its_row_along(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	for (uint32_t i = 0; i < 20; i++) {
 		put(c, "overwritten", "v", HOUR_MS + i);
 		put(c, "overwritten", "v", 0);
@@ -245,7 +237,7 @@ static void a_ttl_that_ends_early_takes_its_row_along(void **state)
 
 static void a_counter_that_expires_again_and_again_has_one_row(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_DUE);
+	struct cluster *c = settled_cluster();
 	for (uint32_t i = 0; i < 5; i++) {
 		put(c, "rate", "1", 100);
 		wait_ms(c, 1000);
@@ -267,7 +259,7 @@ static void leave_stale_rows(struct cluster *c, const char *key, uint32_t count)
 
 static bool stale_rows_are_pruned(void)
 {
-	struct cluster *c = cluster_at(FEATURE_DUE_TALLY);
+	struct cluster *c = settled_cluster();
 	leave_stale_rows(c, "session", 100);
 	put(c, "session", LARGE, 3 * HOUR_MS);
 	put(c, "session", LARGE, HOUR_MS);
@@ -286,7 +278,7 @@ static bool stale_rows_are_pruned(void)
 static bool a_drop_leaves_no_row(void)
 {
 	enum { BUCKET = 9 };
-	struct cluster *c = cluster_at(FEATURE_DUE_TALLY);
+	struct cluster *c = settled_cluster();
 	put_others(c, OTHERS);
 	change_bucket(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .number = BUCKET});
 	for (uint32_t ttl_ms = HOUR_MS; ttl_ms <= 2 * HOUR_MS; ttl_ms += HOUR_MS) {
@@ -321,28 +313,26 @@ static void seeded_bugs_of_pruning_are_noticed(void **state)
 static void a_stored_tally_spares_a_start_the_count_and_keeps_the_bound(void **state)
 {
 	enum { LIVE = PRUNE_STORED_ROWS_MIN };
-	for (uint32_t level = FEATURE_DUE; level <= FEATURE_DUE_TALLY; level++) {
-		struct cluster *c = cluster_at(level);
-		for (uint32_t i = 0; i < LIVE; i++) {
-			char key[32];
-			snprintf(key, sizeof key, "{tag}%u", i);
-			put(c, key, "v", HOUR_MS);
-		}
-		leave_stale_rows(c, "{tag}a", LIVE * 3 / 4);
-		wait_ms(c, 2000);
-		assert_int_equal(rows_of_kind(c, DUE_TALLY), level == FEATURE_DUE_TALLY);
-
-		c->nodes[0].due_scanned = 0;
-		restart_all(c);
-		wait_ms(c, 1000);
-		assert_int_equal(c->nodes[0].due_scanned < LIVE, level == FEATURE_DUE_TALLY);
-
-		/* Only the rows of both lives together are too many. */
-		leave_stale_rows(c, "{tag}b", LIVE * 3 / 2);
-		wait_ms(c, 3000);
-		assert_int_equal(rows_of_kind(c, DUE_EXPIRY), LIVE);
-		cluster_free(c);
+	struct cluster *c = settled_cluster();
+	for (uint32_t i = 0; i < LIVE; i++) {
+		char key[32];
+		snprintf(key, sizeof key, "{tag}%u", i);
+		put(c, key, "v", HOUR_MS);
 	}
+	leave_stale_rows(c, "{tag}a", LIVE * 3 / 4);
+	wait_ms(c, 2000);
+	assert_int_equal(rows_of_kind(c, DUE_TALLY), 1);
+
+	c->nodes[0].due_scanned = 0;
+	restart_all(c);
+	wait_ms(c, 1000);
+	assert_true(c->nodes[0].due_scanned < LIVE);
+
+	/* Only the rows of both lives together are too many. */
+	leave_stale_rows(c, "{tag}b", LIVE * 3 / 2);
+	wait_ms(c, 3000);
+	assert_int_equal(rows_of_kind(c, DUE_EXPIRY), LIVE);
+	cluster_free(c);
 }
 
 static void a_partition_that_leaves_without_records_takes_its_stale_rows_along(void **state)
@@ -372,7 +362,7 @@ static void small_expired_values_get_tombstones_at_a_limited_rate(void **state)
 		STEP_MS = 100,
 		STEP_KEYS_MAX = STEP_MS * USEC_PER_MSEC / TICK_US * REPLICAS * LAZY_TOMBSTONE_READS_MAX
 	};
-	struct cluster *c = cluster_with(FEATURE_DUE, HOUR_MS);
+	struct cluster *c = cluster_with(HOUR_MS);
 	char keys[COUNT][16];
 	for (uint32_t i = 0; i < COUNT; i++) {
 		snprintf(keys[i], sizeof keys[i], "rate:%u", i);
@@ -396,7 +386,7 @@ static void small_expired_values_get_tombstones_at_a_limited_rate(void **state)
 
 static void a_small_expired_value_gets_its_tombstone_after_a_restart_and_failed_reads(void **state)
 {
-	struct cluster *c = cluster_with(FEATURE_DUE, HOUR_MS);
+	struct cluster *c = cluster_with(HOUR_MS);
 	put(c, "rate", "1", 100);
 	wait_ms(c, 2000);
 	restart_all(c);
@@ -416,7 +406,6 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_restart_expiry_and_purges_scan_no_record),
-		cmocka_unit_test(an_older_store_gets_the_index),
 		cmocka_unit_test(a_lost_index_is_built_again),
 		cmocka_unit_test(a_damaged_index_is_built_again),
 		cmocka_unit_test(the_scrub_adds_rows_that_are_missing),

@@ -31,10 +31,7 @@ static bool has_due_index;
 static struct cluster *gc_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
-	if (has_due_index) {
-		c->features = UINT64_MAX;
-		c->map.feature_level = FEATURE_DUE;
-	}
+	c->lacks_due_index = !has_due_index;
 	c->gc_grace_ms = GRACE_MS;
 	c->gc_interval_us = USEC_PER_SEC;
 	for (node_id i = 0; i < 3; i++)

@@ -59,7 +59,7 @@ static void befall(struct cluster *c, node_id i, enum mishap mishap)
 /** The transaction is undecided, so no record leads to its locks. */
 static bool locks_end_after(enum mishap mishap)
 {
-	struct cluster *c = bank(FEATURE_UNFINISHED_JOURNAL);
+	struct cluster *c = bank();
 	for (int i = 0; i < OTHERS; i++) {
 		char key[32];
 		snprintf(key, sizeof key, "other-%d", i);
@@ -118,9 +118,9 @@ static void seeded_bugs_of_the_journal_are_noticed(void **state)
 	}
 }
 
-static uint64_t due_changes_of_a_transfer(uint32_t level)
+static uint64_t due_changes_of_a_transfer(void)
 {
-	struct cluster *c = bank(level);
+	struct cluster *c = bank();
 	uint64_t least = UINT64_MAX;
 
 	/* The first record of a partition also writes its mark. */
@@ -135,13 +135,12 @@ static uint64_t due_changes_of_a_transfer(uint32_t level)
 
 static void only_the_purge_of_its_record_costs_a_transaction_a_due_row(void **state)
 {
-	assert_int_equal(due_changes_of_a_transfer(FEATURE_DUE), 7);
-	assert_int_equal(due_changes_of_a_transfer(FEATURE_UNFINISHED_JOURNAL), 1);
+	assert_int_equal(due_changes_of_a_transfer(), 1);
 }
 
 static void a_large_journal_is_closed(void **state)
 {
-	struct cluster *c = bank(FEATURE_UNFINISHED_JOURNAL);
+	struct cluster *c = bank();
 	struct disk_key rows[ROWS_MAX];
 	char key[KEY_SIZE_MAX + 1] = {0};
 	memset(key, 'k', KEY_SIZE_MAX);

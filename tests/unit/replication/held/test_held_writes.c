@@ -11,6 +11,7 @@
 #include "replication/core/core.h"
 #include "replication/feed/note.h"
 #include "replication/model/catalog_rules.h"
+#include "replication/model/held_row.h"
 #include "replication/model/page_set.h"
 #include "replication/move/leaving.h"
 #include "tests/support/mutant_runs.h"
@@ -46,11 +47,9 @@ static void boot(struct cluster *c, node_id i)
 }
 
 /** Bucket 0 has POLICY. */
-static struct cluster *cluster_at(uint32_t feature_level, struct bucket_policy policy)
+static struct cluster *cluster_with(struct bucket_policy policy)
 {
 	struct cluster *c = cluster_make(4);
-	c->map.feature_level = feature_level;
-	c->features = (1u << MAX(feature_level, (uint32_t)FEATURE_AVAILABLE)) - 1;
 	c->gc_grace_ms = GRACE_MS;
 	c->gc_interval_us = USEC_PER_SEC;
 	catalog_unref(catalog);
@@ -64,8 +63,6 @@ static struct cluster *cluster_at(uint32_t feature_level, struct bucket_policy p
 	pass(c, 3 * USEC_PER_SEC);
 	return c;
 }
-
-static struct cluster *cluster_with(struct bucket_policy policy) { return cluster_at(FEATURE_HELD, policy); }
 
 static void cut_off(struct cluster *c, node_id i)
 {
@@ -239,7 +236,7 @@ static struct msg_request merging(struct cluster *c)
 
 static void a_retry_of_what_the_copy_had_erases_no_held_update(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_MERGE, transactional);
+	struct cluster *c = cluster_with(transactional);
 	struct msg_request delete = merging(c);
 	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, delete), KV_OK);
 	struct msg_request set = merging(c);
@@ -314,11 +311,11 @@ static void a_session_never_goes_back(void **state)
 }
 
 /* The others notice the clock, or only its correction does. Either way the node restarts before the writes land. */
-static void check_clock_that_was_ahead(uint32_t level)
+static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
 {
 	const usec_t lead_us = 15 * USEC_PER_SEC;
 	for (int is_noticed = 0; is_noticed < 2; is_noticed++) {
-		struct cluster *c = cluster_at(level, transactional);
+		struct cluster *c = cluster_with(transactional);
 		assert_int_equal(call(c, 0, OP_PUT, "untouched", "old", strong), KV_OK);
 		cut_off(c, REPLICA);
 		pass(c, NOTICED_US);
@@ -352,15 +349,9 @@ static void check_clock_that_was_ahead(uint32_t level)
 	}
 }
 
-static void writes_from_a_clock_that_was_ahead_yield_to_later_ones(void **state)
-{
-	check_clock_that_was_ahead(FEATURE_AVAILABLE);
-	check_clock_that_was_ahead(FEATURE_HELD_ARRIVALS);
-}
-
 static struct cluster *cluster_in_outage(void)
 {
-	struct cluster *c = cluster_at(FEATURE_HELD_ARRIVALS, transactional);
+	struct cluster *c = cluster_with(transactional);
 	cut_off(c, REPLICA);
 	pass(c, NOTICED_US);
 	return c;
@@ -476,7 +467,7 @@ static void a_write_below_a_purge_is_dropped_and_reported(void **state)
 	assert_int_equal(stats_of(c, 0).gc_purged, 1);
 	rejoin(c);
 	assert_int_equal(stats_of(c, OUTSIDER).held_dropped, 1);
-	assert_int_equal(stats_of(c, 0).ledger_late + stats_of(c, 1).ledger_late + stats_of(c, 2).ledger_late, 1);
+	assert_int_equal(stats_of(c, 0).held_losers + stats_of(c, 1).held_losers + stats_of(c, 2).held_losers, 1);
 	assert_ends_as(c, NULL);
 }
 
@@ -549,7 +540,7 @@ static uint32_t fill_quota(struct cluster *c, node_id i, enum msg_acks acks, uin
 static void assert_expiry_frees_the_quota(node_id i, enum msg_acks acks)
 {
 	enum { FITTING = 10, ROUNDS = 12 };
-	struct cluster *c = cluster_at(FEATURE_DUE, (struct bucket_policy){.quota_bytes = FITTING * 10});
+	struct cluster *c = cluster_with((struct bucket_policy){.quota_bytes = FITTING * 10});
 	cut_off(c, i);
 	pass(c, NOTICED_US);
 	for (uint32_t round = 0; round < ROUNDS; round++) {
@@ -580,12 +571,88 @@ static void stored_values_leave_the_quota_without_a_quorum(void **state)
 	assert_expiry_frees_the_quota(REPLICA, ACKS_ONE);
 }
 
-static void the_policy_and_the_feature_level_have_to_allow_it(void **state)
+/** A cluster whose key "k" is a session, and whose node REPLICA is cut off. */
+static struct cluster *cluster_with_session(void)
 {
-	struct cluster *c = cluster_at(FEATURE_HELD - 1, (struct bucket_policy){0});
-	assert_int_equal(call(c, 0, OP_PUT, "k", "v", any(c)), KV_UNSUPPORTED);
-	cluster_free(c);
-	c = cluster_with((struct bucket_policy){.strong_writes = true});
+	struct cluster *c = cluster_with(transactional);
+	assert_int_equal(
+		call(c, 0, OP_PUT, "k", "alice", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 3600000}),
+		KV_OK);
+	cut_off(c, REPLICA);
+	pass(c, NOTICED_US);
+	return c;
+}
+
+/** Node REPLICA restarts with the row and the summary that feature level 7 stored for a put of the session, or for its delete. */
+static void leave_shared_row(struct cluster *c, const char *value)
+{
+	const struct disk_key key = data_key("k");
+	const struct msg_request r = any(c);
+	const struct version origin = version_of_request(r.t0, r.rid);
+	struct record rec = value ? whole_record(origin, value)
+				  : (struct record){.ver = origin, .org = origin, .tombstone = true};
+	rec.strong = false;
+	rec.rid = r.rid;
+	rec.result = 2; /* shared */
+	rec.lin_floor = on_disk(c, REPLICA, "k").org;
+	struct blob *bytes = record_encode(&rec);
+
+	CLEANUP(buf_release) struct buf name = BUF_INIT, sum = BUF_INIT;
+	uint8_t sum_name[HELD_SUM_NAME_SIZE];
+	held_row_name(&name, &(struct held_row){key.partition, key.leaf, key.bucket, key.key});
+	buf_append_le64(&sum, 1);
+	buf_append_le64(&sum, key.key.size + bytes->size);
+	buf_append_le64(&sum, origin.hlc);
+
+	crash(c, REPLICA);
+	row_put(&c->nodes[REPLICA], &(struct disk_put){.key = {.table = DISK_META, .key = buf_slice(&name)},
+						       .value = blob_slice(bytes)});
+	row_put(&c->nodes[REPLICA],
+		&(struct disk_put){.key = {.table = DISK_META, .key = held_sum_name(key.partition, sum_name)},
+				   .value = buf_slice(&sum)});
+	blob_unref(bytes);
+	boot(c, REPLICA);
+	pass(c, NOTICED_US);
+	assert_int_equal(stats_of(c, REPLICA).held_writes, 1);
+}
+
+static void a_put_of_level_7_revives_no_session(void **state)
+{
+	struct cluster *c = cluster_with_session();
+	assert_int_equal(call(c, 0, OP_DEL, "k", NULL, strong), KV_OK);
+	leave_shared_row(c, "again");
+	assert_ends_as(c, NULL);
+
+	/* It still wins against an earlier put. */
+	c = cluster_with_session();
+	assert_int_equal(call(c, 0, OP_PUT, "k", "earlier", strong), KV_OK);
+	leave_shared_row(c, "later");
+	assert_ends_as(c, "later");
+}
+
+static void a_delete_of_level_7_ends_a_session_that_the_quorum_has_saved_since(void **state)
+{
+	struct cluster *c = cluster_with_session();
+	leave_shared_row(c, NULL);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "changed", strong), KV_OK);
+	assert_ends_as(c, NULL);
+}
+
+/* The backup delays the landing. */
+static void a_put_through_the_holder_follows_its_delete_of_level_7(void **state)
+{
+	struct cluster *c = cluster_with_session();
+	leave_shared_row(c, NULL);
+	node_core_hold_transactions(c->nodes[REPLICA].core, USEC_NEVER);
+	rejoin(c);
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "bob", any(c)), KV_OK);
+	node_core_hold_transactions(c->nodes[REPLICA].core, 0);
+	assert_ends_as(c, "bob");
+}
+
+static void the_policy_has_to_allow_it(void **state)
+{
+	struct cluster *c = cluster_with((struct bucket_policy){.strong_writes = true});
 	struct catalog_change set = {.kind = CATALOG_BUCKET_SET,
 				     .name = slice_str("b"),
 				     .fields = POLICY_ACKS | POLICY_LEVEL,
@@ -787,9 +854,10 @@ static void a_write_that_lands_during_a_scan_is_listed(void **state)
 
 int main(int argc, char **argv)
 {
-	static const char *const mutants[] = {"heldnowait", "heldahead", "heldflush",  "heldtwice",
-					      "heldrepair", "heldtoken", "heldsilent", "heldlock",
-					      "heldpurge",  "heldearly", "helddrain",  "heldclock"};
+	static const char *const mutants[] = {"heldnowait", "heldahead",  "heldflush",  "heldtwice",
+					      "heldrepair", "heldtoken",  "heldsilent", "heldlock",
+					      "heldpurge",  "heldearly",  "helddrain",  "heldclock",
+					      "heldrevive", "heldlogout", "heldrelogin"};
 	if (argc == 2 && strcmp(argv[1], "--mutants") == 0)
 		return mutant_runs(mutants, ARRAY_SIZE(mutants));
 	if (argc == 3 && strcmp(argv[1], "--mutant") == 0 && !mutant_switch(mutant_find(argv[2])))
@@ -806,7 +874,6 @@ int main(int argc, char **argv)
 		cmocka_unit_test(neither_a_read_nor_a_landing_replaces_a_lock),
 		cmocka_unit_test(a_replica_that_has_missed_a_lock_waits_for_it_too),
 		cmocka_unit_test(a_session_never_goes_back),
-		cmocka_unit_test(writes_from_a_clock_that_was_ahead_yield_to_later_ones),
 		cmocka_unit_test(each_write_is_corrected_by_the_error_of_its_own_time),
 		cmocka_unit_test(a_client_with_the_right_time_is_not_corrected),
 		cmocka_unit_test(a_clock_that_was_behind_for_a_while_corrects_nothing),
@@ -818,7 +885,11 @@ int main(int argc, char **argv)
 		cmocka_unit_test(limits_apply_when_a_write_is_held_and_not_when_it_lands),
 		cmocka_unit_test(held_values_leave_the_quota_when_they_expire),
 		cmocka_unit_test(stored_values_leave_the_quota_without_a_quorum),
-		cmocka_unit_test(the_policy_and_the_feature_level_have_to_allow_it),
+		cmocka_unit_test(a_put_of_level_7_revives_no_session),
+		cmocka_unit_test(a_delete_of_level_7_ends_a_session_that_the_quorum_has_saved_since),
+		cmocka_unit_test(a_put_through_the_holder_follows_its_delete_of_level_7),
+		cmocka_unit_test(the_policy_has_to_allow_it),
+		cmocka_unit_test(writes_from_a_clock_that_was_ahead_yield_to_later_ones),
 		cmocka_unit_test(rows_stay_on_a_standby_and_during_a_backup),
 		cmocka_unit_test(the_writes_of_a_dropped_bucket_are_forgotten),
 		cmocka_unit_test(waiting_writes_share_a_ballot),

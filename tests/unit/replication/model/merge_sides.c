@@ -129,9 +129,12 @@ static bool hold(struct sides *s, enum side holder, const struct write *w, enum 
 		return false;
 
 	const struct held_change change = held_change_of(action, call, &before, &after, &notes);
-	const struct held_coalescing_context context = {.copy = entry.count > 0 ? NULL : &shown,
-							.detailed = !s->lacks_details};
+	const struct held_coalescing_context context = {.copy = entry.count > 0 ? NULL : &shown};
 	held_coalescing_add(&entry, &context, &change, &rec, &room);
+	for (uint32_t i = 0; s->lacks_details && i < entry.count; i++) {
+		entry.writes[i].detailed = false;
+		entry.writes[i].cleared = (struct held_change){0};
+	}
 	replace(&s->stored[holder], held_entry_encode(&entry));
 	return true;
 }

@@ -33,7 +33,7 @@ struct sides {
 	struct blob *copy;
 	uint64_t now_ms;
 	uint64_t purged_ms;
-	bool lacks_details; /* as below FEATURE_MERGE_DETAILS */
+	bool lacks_details; /* as the rows and records that feature level 8 has left */
 };
 
 /** What landings have left in the ledger. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "base/rng.h"
 #include "replication/model/cluster_map.h"
 #include "replication/plan/map_image.h"
@@ -30,6 +31,7 @@ static void bed_init(struct bed *b)
 		b->epochs[p] = 1;
 	}
 	b->desc = (struct map_desc){.cluster = {{9}},
+				    .feature_level = LEVEL_ADOPTED,
 				    .epoch = 1,
 				    .partitions = 16,
 				    .replicas = 3,
@@ -302,22 +304,50 @@ static void an_image_is_the_map(void **state)
 	assert_true(map_image_hash(&read) != map_image_hash(&b.desc));
 }
 
-static void an_image_without_settings_is_one_of_the_first_release(void **state)
+#define BYTES(literal) slice_of(literal, sizeof(literal) - 1)
+
+/* Each format appends a part to the one before it. */
+static void the_images_of_earlier_formats_are_read(void **state)
 {
-	struct bed b;
-	bed_move(&b);
-	CLEANUP(buf_release) struct buf plain = BUF_INIT, bytes = BUF_INIT;
-	map_image_encode(&b.desc, &plain);
-	assert_int_equal(plain.data[0], 1);
-	b.desc.settings = (struct map_settings){.deletes_keep_ms = 7000, .value_size_max = 2048};
-	map_image_encode(&b.desc, &bytes);
-	CLEANUP(arena_release) struct arena arena = ARENA_INIT(1 << 20);
-	struct map_desc read;
-	assert_true(map_image_decode(buf_slice(&bytes), &arena, &read));
-	assert_int_equal(read.settings.deletes_keep_ms, 7000);
-	assert_int_equal(read.settings.value_size_max, 2048);
-	assert_true(map_image_decode(buf_slice(&plain), &arena, &read));
-	assert_int_equal(read.settings.deletes_keep_ms, 0);
+	/* clang-format off */
+	const struct slice parts[] = {
+		BYTES("cluster-identity" "\1\0c" "\7\0\0\0\0\0\0\0" /* name and epoch */
+		      "\1\0\0\0" "\1\0\0\0" "\0" /* partitions, replicas, paused */
+		      "\2\0\0\0\0\0\0\0" "\1\0\0\0" /* level and nodes */
+		      "\0\0" "identity-of-node" "\2\0" "\xFF\xFF" "\x64\0\0\0" "\3\0\0\0\0\0\0\0"
+		      "\1\0n" "\3\0h:1" "\3\0h:2" "\1\0z"
+		      "\0\0" "\5\0\0\0\0\0\0\0" /* the replica set and its epoch */
+		      "\0\0\0\0" "\1\0\0\0" "\0\0" "\0\0\0\0"), /* moves, voters and tokens */
+		BYTES("\x58\x1B\0\0" "\0\x08\0\0"),
+		BYTES("\x09\0\0\0\0\0\0\0"),
+		BYTES("\1" "\4\0\0\0\0\0\0\0" "\1\0x"),
+		BYTES("\1\0\0\0" "\3\0\0\0" "\0" "\x32\0\0\0" "\0" "\0\0"),
+		BYTES("\6\0\0\0" "\0\0\0\0\0\0\0\0"),
+		BYTES("\2"),
+	};
+	/* clang-format on */
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	buf_append_u8(&bytes, 0);
+	for (uint8_t format = 1; format <= ARRAY_SIZE(parts); format++) {
+		CLEANUP(arena_release) struct arena arena = ARENA_INIT(1 << 20);
+		struct map_desc read;
+		buf_append_slice(&bytes, parts[format - 1]);
+		bytes.data[0] = format;
+		assert_true(map_image_decode(buf_slice(&bytes), &arena, &read));
+		assert_int_equal(read.epoch, 7);
+		assert_int_equal(read.feature_level, LEVEL_ADOPTED);
+		assert_slice_equal(read.nodes[0].client_address, slice_str("h:2"));
+		assert_int_equal(read.config_epochs[0], 5);
+		assert_int_equal(read.settings.deletes_keep_ms, format >= 2 ? 7000 : 0);
+		assert_int_equal(read.settings.value_size_max, format >= 2 ? 2048 : 0);
+		assert_int_equal(read.settings.has_clock_offset, format >= 3);
+		assert_int_equal(read.settings.clock_offset_ms, format >= 3 ? 9 : 0);
+		assert_int_equal(read.catalog_version, format >= 4 ? 4 : 0);
+		assert_int_equal(read.replicas_staged, format >= 5 ? 3 : 0);
+		assert_int_equal(read.nodes[0].weight_staged, format >= 5 ? 50 : 0);
+		assert_int_equal(read.nodes[0].tenure, format >= 6 ? 6 : 0);
+		assert_int_equal(read.settings.keep_pages, format >= 7 ? SWITCH_ON : SWITCH_UNSET);
+	}
 }
 
 static void a_cut_or_longer_image_is_refused(void **state)
@@ -451,7 +481,7 @@ int main(void)
 		cmocka_unit_test(a_later_map_keeps_nodes_and_raises_epochs),
 		cmocka_unit_test(a_move_that_begins_ends_or_is_another_raises_its_partitions_epoch),
 		cmocka_unit_test(an_image_is_the_map),
-		cmocka_unit_test(an_image_without_settings_is_one_of_the_first_release),
+		cmocka_unit_test(the_images_of_earlier_formats_are_read),
 		cmocka_unit_test(a_cut_or_longer_image_is_refused),
 		cmocka_unit_test(a_damaged_image_does_no_harm),
 		cmocka_unit_test(voters_are_as_many_as_there_are_nodes_for),

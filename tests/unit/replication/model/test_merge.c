@@ -133,7 +133,7 @@ static const struct decision table[] = {
 	{"=a | =c !^b", "c", LOST},
 };
 
-/* Below FEATURE_MERGE_DETAILS, a write loses where only the details could decide. */
+/* A write that was begun at feature level 8 loses where only the details could decide. */
 static const struct decision without_details[] = {
 	{"=1 | !+2 +4", "7", MERGED},
 	{"=a | !=b =c", "c", MERGED},

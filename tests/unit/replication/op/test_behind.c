@@ -14,8 +14,6 @@ static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
 static struct cluster *with_returned_node(void)
 {
 	struct cluster *c = cluster_make(OUTSIDER + 1);
-	c->features = (1u << FEATURE_RANGE) - 1;
-	c->map.feature_level = FEATURE_RANGE;
 	for (node_id i = 0; i < c->node_count; i++)
 		start_node(c, i, &c->map);
 	pass(c, 2 * USEC_PER_SEC);

@@ -6,11 +6,9 @@
 #include "replication/op/paxos/retry_response.h"
 #include "tests/unit/replication/core_cluster.h"
 
-static struct cluster *cluster_at(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = level;
-	c->features = (1u << level) - 1;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, 3 * USEC_PER_SEC);
@@ -56,13 +54,9 @@ static void replies(struct cluster *c, const char *line, struct msg_request r, e
 	assert_slice_equal(buf_slice(&c->value), slice_str(reply));
 }
 
-static void it_needs_its_feature_level_and_a_command_that_writes(void **state)
+static void it_needs_a_command_that_writes(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_TYPES - 1);
-	replies(c, "sadd k a", fresh(c), KV_UNSUPPORTED, "");
-	cluster_free(c);
-	c = cluster_at(FEATURE_TYPES);
-	replies(c, "xadd k * f v", fresh(c), KV_UNSUPPORTED, "");
+	struct cluster *c = settled_cluster();
 	replies(c, "scard k", fresh(c), KV_INVALID, "");
 	replies(c, "sadd k", fresh(c), KV_INVALID, "");
 	assert_int_equal(call(c, 0, OP_UPDATE, "k", "sadd k a", fresh(c)), KV_INVALID);
@@ -72,7 +66,7 @@ static void it_needs_its_feature_level_and_a_command_that_writes(void **state)
 
 static void only_a_change_makes_a_version_and_the_last_removal_deletes(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_TYPES);
+	struct cluster *c = settled_cluster();
 	replies(c, "lpop k", fresh(c), KV_CONDITION_FAILED, "$-1\r\n");
 	struct msg_request expiring = fresh(c);
 	expiring.ttl_ms = 60000;
@@ -99,7 +93,7 @@ static void replies_twice(struct cluster *c, const char *line, const char *first
 
 static void a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_TYPES);
+	struct cluster *c = settled_cluster();
 	replies_twice(c, "rpush k a long b", ":3\r\n", ":3\r\n");
 	replies_twice(c, "lpop k", "$1\r\na\r\n", "$1\r\na\r\n");
 	replies_twice(c, "lpop k", "$4\r\nlong\r\n", "");
@@ -113,7 +107,7 @@ static void a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_i
 
 static void a_retry_returns_bit_fields(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	struct cluster *c = settled_cluster();
 	replies_twice(c, "bitfield k incrby u32 0 70000", "*1\r\n:70000\r\n", "*1\r\n:70000\r\n");
 	replies_twice(c, "bitfield k set u32 0 1", "*1\r\n:70000\r\n", "*1\r\n:70000\r\n");
 	replies_twice(c, "bitfield k incrby i64 64 -36028797018963968", "*1\r\n:-36028797018963968\r\n", "");
@@ -130,7 +124,7 @@ static enum msg_outcome outcome_of(struct cluster *c, struct msg_request write)
 /* "Committed" would tell the loser of HSETNX that the field is its own. */
 static void changes_nothing(uint32_t chain_index)
 {
-	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	struct cluster *c = settled_cluster();
 	replies(c, "hsetnx k f winner", fresh(c), KV_OK, ":1\r\n");
 
 	struct msg_request loser = fresh(c);
@@ -151,7 +145,7 @@ static void so_does_one_in_a_pipeline(void **state) { changes_nothing(/* chain_i
 
 static void a_sum_with_the_tag_of_such_a_command_is_committed(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_PROMPT_RETRIES);
+	struct cluster *c = settled_cluster();
 	struct msg_request add = fresh(c);
 	add.update = (struct msg_update){0};
 	add.delta = (int64_t)PACKED_UNCHANGED << PACKED_TAG_SHIFT;
@@ -162,7 +156,7 @@ static void a_sum_with_the_tag_of_such_a_command_is_committed(void **state)
 
 static void a_coordinator_remembers_what_its_own_attempt_popped(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_TYPES);
+	struct cluster *c = settled_cluster();
 	replies(c, "rpush k first second", fresh(c), KV_OK, ":2\r\n");
 	uint32_t answers = c->answers;
 	drop(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
@@ -179,7 +173,7 @@ static void a_coordinator_remembers_what_its_own_attempt_popped(void **state)
 static void replicas_get_more_time_for_a_large_value(void **state)
 {
 	enum { SIZE = 1000 << 10 };
-	struct cluster *c = cluster_at(FEATURE_TYPES);
+	struct cluster *c = settled_cluster();
 	CLEANUP(buf_release) struct buf line = BUF_INIT;
 	buf_append_str(&line, "rpush k ");
 	memset(buf_extend(&line, SIZE), 'x', SIZE);
@@ -207,7 +201,7 @@ static void waiting_commands_share_a_ballot_and_each_gets_its_own_reply(void **s
 {
 	static const char *const lines[] = {"rpush k one", "lpop k",     "lpop k",
 					    "sadd k two",  "sadd k two", "spop k"};
-	struct cluster *c = cluster_at(FEATURE_TYPES);
+	struct cluster *c = settled_cluster();
 	c->on_answer = note;
 	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES);
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++)
@@ -225,7 +219,7 @@ static void waiting_commands_share_a_ballot_and_each_gets_its_own_reply(void **s
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(it_needs_its_feature_level_and_a_command_that_writes),
+		cmocka_unit_test(it_needs_a_command_that_writes),
 		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
 		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost),
 		cmocka_unit_test(a_retry_returns_bit_fields),

@@ -10,8 +10,6 @@
 static struct cluster *cluster_with_updates(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_UPDATE;
-	c->features = (1u << FEATURE_UPDATE) - 1;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, 3 * USEC_PER_SEC);
@@ -34,12 +32,9 @@ static void refuses(struct cluster *c, const char *operand, struct msg_request r
 
 static uint64_t expiry(const struct cluster *c) { return on_disk(c, 0, "k").expires_ms; }
 
-static void it_needs_its_feature_level_and_consistent_fields(void **state)
+static void it_needs_consistent_fields(void **state)
 {
-	struct cluster *c = cluster_new(3, 0);
-	assert_int_equal(call(c, 0, OP_UPDATE, "k", "v", UPDATE(SET, NO_MORE)), KV_UNSUPPORTED);
-	cluster_free(c);
-	c = cluster_with_updates();
+	struct cluster *c = cluster_with_updates();
 	const struct msg_request invalid[] = {
 		{.update.action = UPDATE_COLLECTION + 1},
 		UPDATE(SET, .update.if_ttl = IF_TTL_ALL + 1),
@@ -155,8 +150,14 @@ static void a_retry_returns_the_same_result_or_says_that_it_is_lost(void **state
 	again = first_try(c, "1000000", "0.25", UPDATE(INCR_FLOAT, NO_MORE));
 	returns(c, "0.25", again, "1000000.25");
 	returns(c, "1", UPDATE(INCR_FLOAT, NO_MORE), "1000001.25");
-	is_lost(c, "0.25", again);
+	returns(c, "0.25", again, "1000000.25");
 	assert_reads(c, 2, "k", "1000001.25");
+
+	/* The record has no room for so long a result. */
+	again = first_try(c, "1000000000000", "0.25", UPDATE(INCR_FLOAT, NO_MORE));
+	returns(c, "1", UPDATE(INCR_FLOAT, NO_MORE), "1000000000001.25");
+	is_lost(c, "0.25", again);
+	assert_reads(c, 2, "k", "1000000000001.25");
 	cluster_free(c);
 }
 
@@ -179,7 +180,7 @@ static void a_coordinator_remembers_what_its_own_attempt_replaced(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(it_needs_its_feature_level_and_consistent_fields),
+		cmocka_unit_test(it_needs_consistent_fields),
 		cmocka_unit_test(it_returns_and_compares_the_previous_value),
 		cmocka_unit_test(it_sets_keeps_and_clears_the_expiry),
 		cmocka_unit_test(it_computes_on_bytes_and_numbers),

@@ -15,8 +15,6 @@ static const char key[] = "k0";
 static struct story story_with_regions(void)
 {
 	struct cluster *c = cluster_make(STORY_NODES);
-	c->map.feature_level = FEATURE_REGIONS;
-	c->features = (1u << FEATURE_REGIONS) - 1;
 	c->map.region_count = 2;
 	c->map.regions[0] = (struct map_region){.name = slice_str("east"), .replicas = 1, .replicas_next = 1};
 	c->map.regions[1] = (struct map_region){.name = slice_str("west"), .replicas = 2, .replicas_next = 2};

@@ -41,8 +41,6 @@ static struct cluster *begin(void)
 	struct cluster *c = cluster_make(NODES);
 	world = (struct world){.c = c, .partition = data_key(key).partition};
 	c->on_answer = keep_message;
-	c->features = (1u << FEATURE_REGIONS) - 1;
-	c->map.feature_level = FEATURE_REGIONS;
 	c->map.replicas = SET_SIZE;
 	c->map.rows = world.rows;
 	c->map.region_count = 2;

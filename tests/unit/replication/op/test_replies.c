@@ -10,11 +10,9 @@
 static const struct msg_request plain = {0}, majority = {.replies = REPLIES_MAJORITY},
 				all = {.replies = REPLIES_ALL};
 
-static struct cluster *cluster_at(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(5);
-	c->features = (UINT64_C(1) << FEATURE_REPLIES) - 1;
-	c->map.feature_level = level;
 	for (node_id i = 0; i < c->node_count; i++)
 		start_node(c, i, &c->map);
 	pass(c, 2 * USEC_PER_SEC);
@@ -35,7 +33,7 @@ static void assert_gets(struct cluster *c, node_id node, struct msg_request how,
 /** Nodes 0 and 1 have "new", and node 2 still serves "old". */
 static struct cluster *with_a_stale_replica(void)
 {
-	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	put(c, 0, "old", ACKS_ALL);
 	drop(c, 0, 2, OP_PUSH, FOR_REQUESTS);
 	put(c, 0, "new", ACKS_MAJORITY);
@@ -58,7 +56,7 @@ static void a_majority_read_sees_a_majority_write_and_repairs_the_stale_replica(
 
 static void a_read_of_all_sees_a_write_on_one_replica(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	put(c, 0, "old", ACKS_ALL);
 	drop(c, 0, ANY, OP_PUSH, FOR_REQUESTS);
 	put(c, 0, "new", ACKS_ONE);
@@ -83,7 +81,7 @@ static void a_majority_read_spares_a_replica_and_does_not_wait_for_a_silent_one(
 {
 	enum { READS = 40 };
 	for (node_id silent = 1; silent < REPLICAS; silent++) {
-		struct cluster *c = cluster_at(FEATURE_REPLIES);
+		struct cluster *c = settled_cluster();
 		put(c, 0, "new", ACKS_ALL);
 		uint64_t before = stats_of(c, 1).replica_requests + stats_of(c, 2).replica_requests;
 		for (int i = 0; i < READS; i++)
@@ -105,7 +103,7 @@ static void a_majority_read_spares_a_replica_and_does_not_wait_for_a_silent_one(
 static void members_that_a_move_has_left_behind_are_no_majority(void **state)
 {
 	static const node_id next[] = {2, 3, 4};
-	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	c->hold_moves = true;
 	put(c, 0, "old", ACKS_ALL);
 	begin_move(c, next);
@@ -132,7 +130,7 @@ static void members_that_a_move_has_left_behind_are_no_majority(void **state)
 static void acks_all_needs_no_member_that_is_still_joining(void **state)
 {
 	static const node_id next[] = {0, 1, 3};
-	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	c->hold_moves = true;
 	put(c, 0, "old", ACKS_ALL);
 	begin_move(c, next);
@@ -152,7 +150,7 @@ static void other_levels_refuse_replies_unless_it_is_a_default(void **state)
 					     {.level = LEVEL_SESSION},
 					     {.level = LEVEL_BOUNDED, .staleness_ms = 1000},
 					     {.level = LEVEL_EVENTUAL, .available = true}};
-	struct cluster *c = cluster_at(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	put(c, 0, "new", ACKS_ALL);
 	crash(c, 2);
 	for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
@@ -166,15 +164,6 @@ static void other_levels_refuse_replies_unless_it_is_a_default(void **state)
 	cluster_free(c);
 }
 
-static void a_cluster_that_is_not_finalized_refuses_replies(void **state)
-{
-	struct cluster *c = cluster_at(FEATURE_REPLIES - 1);
-	put(c, 0, "new", ACKS_ALL);
-	assert_int_equal(call(c, 0, OP_GET, "k", NULL, majority), KV_UNSUPPORTED);
-	assert_gets(c, 0, (struct msg_request){.replies = REPLIES_ONE}, "new");
-	cluster_free(c);
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -185,7 +174,6 @@ int main(void)
 		cmocka_unit_test(members_that_a_move_has_left_behind_are_no_majority),
 		cmocka_unit_test(acks_all_needs_no_member_that_is_still_joining),
 		cmocka_unit_test(other_levels_refuse_replies_unless_it_is_a_default),
-		cmocka_unit_test(a_cluster_that_is_not_finalized_refuses_replies),
 	};
 	return test_run("replies", tests);
 }

@@ -80,8 +80,6 @@ static void assert_is_refused(struct cluster *c, node_id i)
 static struct cluster *begin(void)
 {
 	struct cluster *c = cluster_make(NEWCOMER + 1);
-	c->features = (1u << FEATURE_RANGE) - 1;
-	c->map.feature_level = FEATURE_RANGE;
 	for (node_id i = 0; i < c->node_count; i++)
 		start_node(c, i, &c->map);
 	pass(c, 2 * USEC_PER_SEC);

@@ -64,7 +64,7 @@ static struct coll_root stored_root(const struct cluster *c)
 /** The key "k" holds a large plain set, as an earlier release has left it. */
 static struct cluster *with_plain_set(void)
 {
-	struct cluster *c = bank(FEATURE_PAGES);
+	struct cluster *c = bank();
 	set_page_size(c, 0);
 	add_items(c, "sadd", LARGE_ITEMS);
 	pass(c, USEC_PER_SEC);
@@ -136,7 +136,7 @@ static void a_node_takes_over_from_a_rival_that_has_died(void **state)
 
 static void a_command_that_fits_after_a_flush_is_to_be_tried_again(void **state)
 {
-	struct cluster *c = bank(FEATURE_PAGES);
+	struct cluster *c = bank();
 	set_page_size(c, 0);
 	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_OK);
 	assert_int_equal(try_adding(c, "rpush", 5, HUGE_SIZE), KV_CONDITION_FAILED);
@@ -155,7 +155,7 @@ static void a_command_beyond_a_limit_fails_its_whole_transaction(void **state)
 {
 	CLEANUP(buf_release) struct buf operand = BUF_INIT;
 	const struct txn_step push = adding("rpush", 5, HUGE_SIZE, &operand);
-	struct cluster *c = bank(FEATURE_PAGES);
+	struct cluster *c = bank();
 	set_page_size(c, PAGE_SIZE_HERE);
 	struct msg_request r = request(c, STEPS(put("a", "new"), push, push));
 	r.typed = true;
@@ -182,7 +182,7 @@ static enum kv_status put_list(struct cluster *c, uint32_t count, size_t size)
 /* No command could have added such an item, and no load could bring it back. */
 static void the_value_size_still_bounds_each_item(void **state)
 {
-	struct cluster *c = bank(FEATURE_PAGES);
+	struct cluster *c = bank();
 	set_page_size(c, PAGE_SIZE_HERE);
 	c->nodes[0].core->config.value_size_max = HUGE_SIZE;
 	assert_int_equal(put_list(c, 1, 2 * HUGE_SIZE), KV_TOO_LARGE);
@@ -193,7 +193,7 @@ static void the_value_size_still_bounds_each_item(void **state)
 /** How often a collection is flushed in a second in which COMMAND adds an item every 10 ms. */
 static uint32_t flushes_in_a_second(const char *command)
 {
-	struct cluster *c = bank(FEATURE_PAGES);
+	struct cluster *c = bank();
 	uint32_t flushes = 0;
 	set_page_size(c, PAGE_SIZE_HERE);
 	add_items(c, command, 20);

@@ -772,23 +772,13 @@ static uint32_t announce_session(struct bed *b)
 	return sent_to(b, 1, &last);
 }
 
-static void a_watermark_goes_once_to_a_peer_that_passes_it_on(void **state)
+static void a_watermark_goes_once_to_a_peer_with_many_shards(void **state)
 {
 	struct bed b;
 	bed_init(&b);
 	b.says = (struct msg_heartbeat){.incarnation = 1, .map_epoch = 1, .shards = 16};
 	pass(&b, 1000, 0x6, 0);
-	assert_int_equal(announce_session(&b), 1 + 16);
-
-	struct msg answer = {
-		.opcode = OP_HEARTBEAT, .id = 1, .reply = true, .shard = PARTITIONS_MAX, .heartbeat = b.says};
-	take(&b, 1, answer);
 	assert_int_equal(announce_session(&b), 1);
-
-	/* It may have restarted as an older release. */
-	detector_hear_life(&b.core->detector->peers[1], 2, b.now.mono_us);
-	take(&b, 1, answer);
-	assert_int_equal(announce_session(&b), 1 + 16);
 
 	b.core->config.shard = 1;
 	b.core->config.shard_count = 2;
@@ -796,7 +786,7 @@ static void a_watermark_goes_once_to_a_peer_that_passes_it_on(void **state)
 	bed_release(&b);
 }
 
-static void an_announcement_is_answered_and_reaches_the_other_shards(void **state)
+static void an_announcement_reaches_the_other_shards(void **state)
 {
 	struct bed b, sibling;
 	bed_init(&b);
@@ -808,8 +798,7 @@ static void an_announcement_is_answered_and_reaches_the_other_shards(void **stat
 			  .id = 1,
 			  .shard = PARTITIONS_MAX,
 			  .heartbeat.watermark.on_quorum = 77});
-	assert_int_equal(sent_to(&b, 2, &last), 1);
-	assert_true(last->reply && detector_is_announcement(last));
+	assert_int_equal(sent_to(&b, 2, &last), 0);
 	assert_int_equal(sent_to(&b, 0, &last), 3);
 
 	struct msg outdated = *last;
@@ -856,8 +845,8 @@ int main(void)
 		cmocka_unit_test(who_is_only_in_a_newer_map_may_bring_it),
 		cmocka_unit_test(whoever_goes_by_this_nodes_own_identity_is_kept_out),
 		cmocka_unit_test(each_shard_of_a_larger_peer_gets_a_heartbeat_and_only_one_judges_it),
-		cmocka_unit_test(a_watermark_goes_once_to_a_peer_that_passes_it_on),
-		cmocka_unit_test(an_announcement_is_answered_and_reaches_the_other_shards),
+		cmocka_unit_test(a_watermark_goes_once_to_a_peer_with_many_shards),
+		cmocka_unit_test(an_announcement_reaches_the_other_shards),
 	};
 	return test_run("detector", tests);
 }

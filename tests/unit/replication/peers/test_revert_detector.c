@@ -86,11 +86,9 @@ static void advance(node_id i, uint32_t marks)
 	}
 }
 
-static void begin_at(uint64_t level)
+static int begin(void **state)
 {
 	c = cluster_make(COUNT);
-	c->map.feature_level = level;
-	c->features = UINT64_MAX;
 	for (node_id i = A; i < COUNT; i++) {
 		machines[i] = (struct machine){.now = now_of(c, i)};
 		start_node(c, i, &c->map);
@@ -98,11 +96,6 @@ static void begin_at(uint64_t level)
 	}
 	for (node_id i = A; i < COUNT; i++)
 		assert_int_equal(dial(i, (node_id)((i + 1) % COUNT)), NODE_NONE);
-}
-
-static int begin(void **state)
-{
-	begin_at(FEATURE_PROGRESS_MARKS);
 	return 0;
 }
 
@@ -259,18 +252,10 @@ static void stored_records_hurry_the_mark_and_its_witnesses_once(void **state)
 	assert_false(tick(X, REVERT_DETECTOR_BUSY_US, /* stored= */ false, /* lands= */ true));
 }
 
-static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
+static void a_snapshot_without_marks_is_found(void **state)
 {
-	begin_at(FEATURE_PROGRESS_MARKS - 1);
-	struct progress_mark room[HELLO_MARKS_MAX];
-	assert_false(tick(X, REVERT_DETECTOR_IDLE_US, /* stored= */ true, /* lands= */ true));
-	assert_int_equal(revert_detector_greet(&machines[X].witness, core_of(X), A, /* reply= */ false, room).count,
-			 0);
-	c->map.feature_level = FEATURE_PROGRESS_MARKS;
-	c->map.epoch++;
-	give_map_to_all(c);
 	advance(X, 1);
-	buf_clear(&machines[X].row); /* a snapshot from before the upgrade */
+	buf_clear(&machines[X].row); /* a snapshot of a release that kept no marks */
 	restart(X);
 	assert_int_equal(dial(A, X), APART);
 	assert_int_equal(dial(X, A), X);
@@ -299,18 +284,6 @@ static void only_a_member_is_believed(void **state)
 	assert_int_equal(judge_false_mark(member), REVERT_OF_SELF);
 }
 
-static void below_the_feature_level_a_mark_costs_only_its_connection(void **state)
-{
-	begin_at(FEATURE_PROGRESS_MARKS - 1);
-	struct msg_hello member;
-	hello_fill(core_of(A), &member);
-	assert_int_equal(judge_false_mark(member), REVERT_DISPUTED);
-	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
-	const struct msg_progress progress = {.marks = {&mark, 1}};
-	assert_int_equal(revert_detector_hear(&machines[X].witness, core_of(X), A, &progress, NULL), REVERT_NONE);
-	assert_int_equal(dial(A, X), NODE_NONE);
-}
-
 static void a_damaged_row_is_refused(void **state)
 {
 	advance(A, 1);
@@ -331,9 +304,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_resumed_memory_snapshot_is_found, begin, end),
 		cmocka_unit_test_setup_teardown(crashes_pauses_and_forgotten_runs_are_no_rollback, begin, end),
 		cmocka_unit_test_setup_teardown(stored_records_hurry_the_mark_and_its_witnesses_once, begin, end),
-		cmocka_unit_test_teardown(nothing_is_stored_or_sent_below_the_feature_level, end),
+		cmocka_unit_test_setup_teardown(a_snapshot_without_marks_is_found, begin, end),
 		cmocka_unit_test_setup_teardown(only_a_member_is_believed, begin, end),
-		cmocka_unit_test_teardown(below_the_feature_level_a_mark_costs_only_its_connection, end),
 		cmocka_unit_test_setup_teardown(a_copy_from_a_drill_stops_only_itself, begin, end),
 		cmocka_unit_test_setup_teardown(a_damaged_row_is_refused, begin, end),
 	};

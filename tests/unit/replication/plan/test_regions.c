@@ -46,7 +46,7 @@ static struct map_node new_node(struct bed *b, const char *region, const char *z
 					.region = slice_str(region),
 					.zone = slice_str(zone),
 					.weight = weight,
-					.features = (UINT64_C(1) << FEATURE_REGIONS) - 1};
+					.features = (UINT64_C(1) << LEVEL_ADOPTED) - 1};
 	return b->nodes[i];
 }
 
@@ -76,7 +76,7 @@ static enum kv_status form(struct bed *b)
 			       .nodes = b->nodes,
 			       .rows = rows,
 			       .config_epochs = epochs,
-			       .feature_level = FEATURE_REGIONS};
+			       .feature_level = LEVEL_ADOPTED};
 	enum kv_status status = first_layout_choose(&map, &b->wish, &b->err);
 	if (status == KV_OK)
 		status = layout_plan(&map, /* rows= */ NULL, rows, &b->err);
@@ -455,15 +455,12 @@ static void no_new_region_differs_from_another_only_in_case(void **state)
 	must(&b, of_region(REGION_REPLICAS, "West", 1));
 }
 
-static void a_cluster_is_named_once_and_only_at_its_level(void **state)
+static void a_cluster_is_named_once(void **state)
 {
 	CLEANUP(bed_release) struct bed b = {0};
 	add_nodes(&b, "", 3);
 	assert_int_equal(form(&b), KV_OK);
 	assert_refused(&b, joining(&b, "east"), "kvctl region name");
-	b.d.desc.feature_level--;
-	assert_refused(&b, of_region(REGION_NAME, "east", 0), "feature level");
-	b.d.desc.feature_level++;
 	assert_refused(&b, of_region(REGION_NAME, "far east", 0), "only letters");
 
 	must(&b, of_region(REGION_NAME, "east", 0));
@@ -584,7 +581,7 @@ int main(void)
 		cmocka_unit_test(each_region_gets_the_default_for_its_nodes),
 		cmocka_unit_test(a_first_layout_that_cannot_be_met_is_refused_with_its_reason),
 		cmocka_unit_test(no_new_region_differs_from_another_only_in_case),
-		cmocka_unit_test(a_cluster_is_named_once_and_only_at_its_level),
+		cmocka_unit_test(a_cluster_is_named_once),
 		cmocka_unit_test(replicas_stay_within_the_nodes_and_the_limit),
 		cmocka_unit_test(a_change_that_keeps_the_total_is_staged_until_it_is_taken_back),
 		cmocka_unit_test(a_region_is_given_up_exactly_if_the_others_are_a_majority),

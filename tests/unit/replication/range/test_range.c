@@ -11,29 +11,31 @@
 
 static const struct msg_request eventual = {.level = LEVEL_EVENTUAL};
 
-static struct cluster *cluster_before_the_index(uint32_t node_count)
-{
-	struct cluster *c = cluster_make(node_count);
-	c->features = UINT64_MAX;
-	for (node_id i = 0; i < node_count; i++)
-		start_node(c, i, &c->map);
-	pass(c, USEC_PER_SEC);
-	return c;
-}
-
-static void finalize(struct cluster *c)
-{
-	c->map.feature_level = FEATURE_RANGE;
-	c->map.epoch++;
-	give_map_to_all(c);
-}
-
 static struct cluster *indexed_cluster(uint32_t node_count)
 {
-	struct cluster *c = cluster_before_the_index(node_count);
-	finalize(c);
+	struct cluster *c = cluster_new(node_count, /* hints_max= */ 0);
 	pass(c, 100 * USEC_PER_MSEC);
 	return c;
+}
+
+/** All nodes restart on stores without an index, such as those of the first release. A low disk keeps the builds from starting. */
+static void lose_indexes(struct cluster *c)
+{
+	for (node_id i = 0; i < c->node_count; i++) {
+		crash(c, i);
+		assert_int_equal(store_remove_range(c->nodes[i].store, STORE_TREE, slice_of("\xFF\x00", 2),
+						    slice_of("\xFF\x02", 2)),
+				 KV_OK);
+		c->nodes[i].disk_low = true;
+		start_node(c, i, &c->map);
+	}
+	pass(c, 3 * USEC_PER_SEC);
+}
+
+static void allow_builds(struct cluster *c)
+{
+	for (node_id i = 0; i < c->node_count; i++)
+		c->nodes[i].disk_low = false;
 }
 
 static void put(struct cluster *c, const char *key, const char *value)
@@ -337,12 +339,12 @@ static bool build_resumes_before_anything_is_listed(void)
 	static char large[INDEX_BATCH_SIZE + 1]; /* a page of the build has one such record */
 	const struct msg_request keys = {.level = LEVEL_EVENTUAL, .range.keys_only = true};
 	memset(large, 'x', INDEX_BATCH_SIZE);
-	struct cluster *c = cluster_before_the_index(3);
+	struct cluster *c = indexed_cluster(3);
 	for (char key[] = "a"; key[0] <= 'd'; key[0]++)
 		put(c, key, large);
-	assert_int_equal(scan(c, 0, keys), KV_UNSUPPORTED);
+	lose_indexes(c);
 	assert_int_equal(index_rows(c, 0), 0);
-	finalize(c);
+	allow_builds(c);
 	while (index_rows(c, 0) < 2)
 		pass(c, TICK_US);
 	for (node_id i = 0; i < 3; i++)
@@ -362,7 +364,7 @@ static bool build_resumes_before_anything_is_listed(void)
 /* The purge of such a record would leave its row behind. */
 static void the_build_gives_no_row_to_the_record_of_a_transaction(void **state)
 {
-	struct cluster *c = cluster_before_the_index(3);
+	struct cluster *c = indexed_cluster(3);
 	put(c, "a", "v");
 
 	uint8_t key[TXN_RECORD_KEY_SIZE];
@@ -374,7 +376,8 @@ static void the_build_gives_no_row_to_the_record_of_a_transaction(void **state)
 	row_put(&c->nodes[0], &row);
 	blob_unref(bytes);
 
-	finalize(c);
+	lose_indexes(c);
+	allow_builds(c);
 	pass(c, 2 * USEC_PER_SEC);
 	assert_int_equal(stats_of(c, 0).index_built, 1);
 	cluster_free(c);
@@ -413,10 +416,10 @@ static void the_build_resumes_and_nothing_is_listed_before_its_end(void **state)
 
 static void heartbeats_tell_which_node_is_still_building(void **state)
 {
-	struct cluster *c = cluster_before_the_index(3);
+	struct cluster *c = indexed_cluster(3);
 	put(c, "a", "old");
-	c->nodes[2].disk_low = true; /* which stops the build */
-	finalize(c);
+	lose_indexes(c);
+	c->nodes[0].disk_low = c->nodes[1].disk_low = false;
 	pass(c, 3 * USEC_PER_SEC);
 	assert_false(stats_of(c, 0).peer_building[1]);
 	assert_true(stats_of(c, 0).peer_building[2]);

@@ -139,8 +139,6 @@ static void hop(struct cluster *c)
 static struct cluster *cluster_behind(node_id behind, uint32_t count, const char *value)
 {
 	struct cluster *c = cluster_make(REPLICAS);
-	c->map.feature_level = FEATURE_LEAF_SPANS;
-	c->features = (1u << FEATURE_LEAF_SPANS) - 1;
 	for (node_id i = 0; i < REPLICAS; i++)
 		start_node(c, i, &c->map);
 	keep(c, ANY, ANY, OP_HEARTBEAT, FOR_BOTH);

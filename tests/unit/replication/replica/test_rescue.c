@@ -13,18 +13,14 @@
 #define EVENTUAL(...)           ((struct msg_request){.level = LEVEL_EVENTUAL, __VA_ARGS__})
 #define BY_CLIENT(number, time) .rid = {.client = 7, .seq = (number)}, .t0 = (time)
 
-static struct cluster *cluster_at_level(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = level;
-	c->features = (1u << level) - 1;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, USEC_PER_SEC);
 	return c;
 }
-
-static struct cluster *cluster_that_saves(void) { return cluster_at_level(FEATURE_RESCUE); }
 
 static void cut_off(struct cluster *c, node_id i)
 {
@@ -61,7 +57,7 @@ static void assert_settles_on(struct cluster *c, const char *value)
 
 static void a_write_below_a_renewed_value_is_on_all_replicas_when_it_is_acknowledged(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	assert_int_equal(call(c, 0, OP_PUT, "k", "old", strong), KV_OK);
 	pass(c, 100 * USEC_PER_MSEC);
 	hlc_t early = clock_of(c, 0);
@@ -75,7 +71,7 @@ static void a_write_below_a_renewed_value_is_on_all_replicas_when_it_is_acknowle
 
 static void a_weak_write_is_settled_before_it_is_acknowledged(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	hlc_t early = clock_of(c, 0) - hlc_from_ms(1);
 	assert_int_equal(call(c, 1, OP_CAS, "k", "x", STRONG(.if_present = true)), KV_CONDITION_FAILED);
 	assert_int_equal(call(c, 0, OP_PUT, "k", "new", EVENTUAL(BY_CLIENT(1, early), .acks = ACKS_MAJORITY)),
@@ -86,7 +82,7 @@ static void a_weak_write_is_settled_before_it_is_acknowledged(void **state)
 
 static void a_lone_write_outlasts_ballots_that_found_nothing(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	cut_off(c, 0);
 	assert_int_equal(call(c, 0, OP_PUT, "k", "lone", EVENTUAL(BY_CLIENT(1, clock_of(c, 0)))), KV_OK);
 	pass(c, USEC_PER_SEC);
@@ -96,7 +92,7 @@ static void a_lone_write_outlasts_ballots_that_found_nothing(void **state)
 
 static void a_lone_replica_acknowledges_a_write_below_its_record_and_keeps_it_through_a_crash(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	hlc_t early = clock_of(c, 0);
 	renew(c, 1);
 	cut_off(c, 0);
@@ -108,7 +104,7 @@ static void a_lone_replica_acknowledges_a_write_below_its_record_and_keeps_it_th
 
 static void a_get_of_all_replicas_sees_a_write_that_is_only_rescued(void **state)
 {
-	struct cluster *c = cluster_at_level(FEATURE_REPLIES);
+	struct cluster *c = settled_cluster();
 	hlc_t early = clock_of(c, 0);
 	renew(c, 1);
 	cut_off(c, 0);
@@ -125,7 +121,7 @@ static void a_get_of_all_replicas_sees_a_write_that_is_only_rescued(void **state
 
 static void cancel_attempt_over_lone_write(bool restarts)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	drop(c, 0, ANY, OP_PUSH, FOR_REQUESTS);
 	drop(c, 0, ANY, OP_TREE_ROOTS, FOR_BOTH);
 	drop(c, ANY, 0, OP_TREE_ROOTS, FOR_BOTH);
@@ -151,7 +147,7 @@ static void it_does_so_after_a_restart_too(void **state) { cancel_attempt_over_l
 
 static void a_rescued_write_does_not_replace_a_later_one(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	hlc_t early = clock_of(c, 0);
 	renew(c, 1);
 	cut_off(c, 0);
@@ -163,7 +159,7 @@ static void a_rescued_write_does_not_replace_a_later_one(void **state)
 
 static void a_strong_write_ends_above_the_clients_eventual_write(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	for (int i = 0; i < 3; i++)
 		assert_int_equal(call(c, 1, OP_APPEND, "k", "x", strong), KV_OK);
 	pass(c, 10 * USEC_PER_MSEC);
@@ -177,7 +173,7 @@ static void a_strong_write_ends_above_the_clients_eventual_write(void **state)
 
 static void nothing_is_rescued_from_a_healthy_cluster(void **state)
 {
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	assert_int_equal(call(c, 0, OP_PUT, "k", "eventual", EVENTUAL(BY_CLIENT(1, clock_of(c, 0)))), KV_OK);
 	pass(c, 10 * USEC_PER_MSEC);
 	assert_int_equal(call(c, 0, OP_PUT, "k", "strong", strong), KV_OK);
@@ -190,7 +186,7 @@ static void a_distant_quorum_finishes_many_windows_of_rescues_in_a_round_trip(vo
 {
 	enum { COUNT = 40 * RESCUE_RUNNING_MAX };
 	const usec_t hop_us = 40 * USEC_PER_MSEC;
-	struct cluster *c = cluster_that_saves();
+	struct cluster *c = settled_cluster();
 	hlc_t early = clock_of(c, 0);
 	char key[16];
 	for (uint32_t i = 0; i < COUNT; i++) {

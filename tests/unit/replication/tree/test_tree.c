@@ -52,8 +52,8 @@ static struct made *make_trees(struct bench *b)
 	return made;
 }
 
-/** Without the journal. */
-static size_t count_rows(struct bench *b, enum store_table table)
+/** The rows of TABLE whose first byte is from LOW to HIGH. */
+static size_t count_between(struct bench *b, enum store_table table, uint8_t low, uint8_t high)
 {
 	struct store_scan *scan;
 	assert_int_equal(store_scan_open(b->store, table, slice_of(NULL, 0), slice_of(NULL, 0), &scan), KV_OK);
@@ -61,9 +61,15 @@ static size_t count_rows(struct bench *b, enum store_table table)
 	enum kv_status status;
 	size_t count = 0;
 	while (store_scan_next(b->store, scan, &row, &status))
-		count += row.key.data[0] != KEYSPACE_JOURNAL;
+		count += row.key.data[0] >= low && row.key.data[0] <= high;
 	store_scan_close(b->store, scan);
 	return count;
+}
+
+/** Without the journal and the indexes. */
+static size_t count_rows(struct bench *b, enum store_table table)
+{
+	return count_between(b, table, 0, KEYSPACE_DUE - 1);
 }
 
 /** Ticks until all trees are ready. */
@@ -365,7 +371,8 @@ static void a_change_opens_the_mark_in_the_records_own_write_and_rest_closes_it(
 	uint64_t writes = bench_stats(b).disk_writes;
 	bench_push(b, "k", 1, 0, "value");
 	assert_int_equal(bench_stats(b).disk_writes, writes + 1);
-	assert_int_equal(store_mem_count(b->store, STORE_TREE), PARTITIONS + 1); /* the delta */
+	assert_int_equal(count_rows(b, STORE_TREE), PARTITIONS);
+	assert_int_equal(count_between(b, STORE_TREE, KEYSPACE_JOURNAL, KEYSPACE_JOURNAL), 1); /* the delta */
 	assert_non_null(upkeep_broken(b->store, /* replayed= */ true));
 	bench_push(b, "k", 1, 1, "other");
 	assert_int_equal(bench_stats(b).disk_writes, writes + 2);

@@ -81,13 +81,11 @@ enum msg_outcome outcome_of(struct cluster *c, struct msg_request r)
 	return c->result.outcome;
 }
 
-struct cluster *bank(uint32_t feature_level) { return bank_in(cluster_make(3), feature_level); }
+struct cluster *bank(void) { return bank_in(cluster_make(3)); }
 
-struct cluster *bank_in(struct cluster *c, uint32_t feature_level)
+struct cluster *bank_in(struct cluster *c)
 {
-	c->map.feature_level = feature_level;
 	c->map.catalog_version = 2;
-	c->features = (1u << feature_level) - 1;
 	c->on_answer = note;
 	for (node_id i = 0; i < c->node_count; i++)
 		start(c, i);
@@ -98,14 +96,18 @@ struct cluster *bank_in(struct cluster *c, uint32_t feature_level)
 	return c;
 }
 
-void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
+void lock_through_node_0(struct cluster *c)
 {
-	uint32_t answers = c->answers;
-	/* As after a conflict, its locks go through node 0 at every feature level. */
 	struct txns *txns = c->nodes[2].core->txns;
 	txns->contended_us = xrealloc(txns->contended_us, TXN_CONTENDED_KEYS * sizeof *txns->contended_us);
 	for (uint32_t i = 0; i < TXN_CONTENDED_KEYS; i++)
 		txns->contended_us[i] = USEC_NEVER;
+}
+
+void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
+{
+	uint32_t answers = c->answers;
+	lock_through_node_0(c);
 	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, r);
 	heal(c);

@@ -26,10 +26,13 @@ enum kv_status transact(struct cluster *c, node_id i, struct msg_txn txn);
 enum msg_outcome outcome_of(struct cluster *c, struct msg_request r);
 
 /** Keys a and b hold 10 each. */
-struct cluster *bank(uint32_t feature_level);
+struct cluster *bank(void);
 
 /** The same in C, which comes from cluster_make. */
-struct cluster *bank_in(struct cluster *c, uint32_t feature_level);
+struct cluster *bank_in(struct cluster *c);
+
+/** Node 2 takes its locks through node 0 from now on, as after a conflict. */
+void lock_through_node_0(struct cluster *c);
 
 /** Node 2 locks the keys of R, which include a, and dies. With DECIDES it has stored the decision and answered by then. */
 void die_with_locks(struct cluster *c, struct msg_request r, bool decides);

@@ -13,11 +13,11 @@ enum { OUTSIDER = 3 }; /* a node that is no replica */
 
 #define BOTH STEPS(get("a"), get("b"))
 
-static struct cluster *cached_bank(uint32_t feature_level)
+static struct cluster *cached_bank(void)
 {
 	struct cluster *c = cluster_make(OUTSIDER + 1);
 	c->record_cache_bytes = 1u << 20;
-	return bank_in(c, feature_level);
+	return bank_in(c);
 }
 
 static void restart_replicas(struct cluster *c)
@@ -63,7 +63,7 @@ static enum kv_status status_of(struct cluster *c, const char *key)
 
 static void a_replica_needs_one_message_for_all_keys(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	uint32_t answers = c->answers;
 	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
 	ask(c, 0, OP_TXN, "", NULL, request(c, BOTH));
@@ -77,14 +77,13 @@ static void a_replica_needs_one_message_for_all_keys(void **state)
 	cluster_free(c);
 }
 
-static void at_level_5_any_node_reads_deleted_and_absent_keys_once_they_are_cached(void **state)
+static void any_node_reads_deleted_and_absent_keys(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	const struct msg_txn steps = STEPS(get("a"), get("b"), get("c"));
 	assert_int_equal(call(c, 0, OP_DEL, "a", NULL, strong), KV_OK);
-	assert_false(reads_in_a_batch(c, 0, steps, "absent: ok:10 absent: "));
-	struct version deleted = first_version;
-	assert_int_equal(call(c, 0, OP_GET, "c", NULL, (struct msg_request){.acks = ACKS_ALL}), KV_NOT_FOUND);
+	assert_int_equal(call(c, 0, OP_GET, "a", NULL, strong), KV_NOT_FOUND);
+	struct version deleted = c->result.version;
 	for (node_id i = 0; i <= OUTSIDER; i++) {
 		assert_true(reads_in_a_batch(c, i, steps, "absent: ok:10 absent: "));
 		assert_true(version_equal(first_version, deleted));
@@ -92,16 +91,9 @@ static void at_level_5_any_node_reads_deleted_and_absent_keys_once_they_are_cach
 	cluster_free(c);
 }
 
-static void an_earlier_feature_level_has_no_batch_reads(void **state)
-{
-	struct cluster *c = cached_bank(FEATURE_READ_MANY - 1);
-	assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
-	cluster_free(c);
-}
-
 static void a_write_that_the_own_replica_missed_is_found(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	drop(c, 1, 0, OP_ACCEPT, FOR_REQUESTS);
 	assert_int_equal(call(c, 1, OP_PUT, "b", "11", strong), KV_OK);
 	assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:11 "));
@@ -111,7 +103,7 @@ static void a_write_that_the_own_replica_missed_is_found(void **state)
 static void the_second_round_finds_a_write_during_the_first(void **state)
 {
 	for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
-		struct cluster *c = cached_bank(FEATURE_READ_MANY);
+		struct cluster *c = cached_bank();
 		keep(c, ANY, i, OP_READ_MANY, FOR_REPLIES);
 		ask(c, i, OP_TXN, "", NULL, request(c, BOTH));
 		heal(c);
@@ -125,11 +117,12 @@ static void the_second_round_finds_a_write_during_the_first(void **state)
 static void a_lost_message_costs_a_short_wait_and_many_end_the_tries(void **state)
 {
 	enum { READS = 64 };
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	keep(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
 	uint32_t answers = c->answers;
 	ask(c, 0, OP_TXN, "", NULL, request(c, BOTH));
-	pass(c, READ_HEDGE_MIN_US + BATCH_READ_GRACE_US + 2 * BATCH_READ_KEY_GRACE_US);
+	pass(c, READ_HEDGE_MIN_US + BATCH_READ_GRACE_US + 2 * BATCH_READ_KEY_GRACE_US +
+			BATCH_READ_LOAD_MIN_MS * USEC_PER_MSEC);
 	assert_int_equal(c->answers, answers + 1);
 	for (int i = 0; i < READS; i++)
 		assert_false(reads_in_a_batch(c, 0, BOTH, "ok:10 ok:10 "));
@@ -144,7 +137,7 @@ static void a_lost_message_costs_a_short_wait_and_many_end_the_tries(void **stat
 
 static void a_value_that_may_have_expired_is_left_to_a_strong_read(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	assert_int_equal(call(c, 0, OP_PUT, "a", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 2500}),
 			 KV_OK);
 	assert_true(reads_in_a_batch(c, 0, BOTH, "ok:1 ok:10 "));
@@ -155,7 +148,7 @@ static void a_value_that_may_have_expired_is_left_to_a_strong_read(void **state)
 
 static void a_copy_counts_once_it_is_durable(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	c->nodes[0].hold_writes = true;
 	assert_int_equal(call(c, 1, OP_PUT, "a", "11", strong), KV_OK);
 	assert_int_equal(status_of(c, "a"), KV_CONFLICT);
@@ -167,7 +160,7 @@ static void a_copy_counts_once_it_is_durable(void **state)
 
 static void a_weak_copy_does_not_count(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	struct msg prepare = replica_msg(c, OP_PREPARE, "a"), push = replica_msg(c, OP_PUSH, "a");
 	prepare.replica.ballot = version_of_node(clock_of(c, 0), 2);
 	push.replica.record = whole_record(version_of_node(clock_of(c, 0), 1), "11");
@@ -180,7 +173,7 @@ static void a_weak_copy_does_not_count(void **state)
 
 static void a_locked_copy_does_not_count(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	drop(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
 	ask(c, OUTSIDER, OP_TXN, "", NULL, request(c, STEPS(add("a", 1), add("b", 1))));
 	assert_int_not_equal(on_disk(c, 0, "a").intent, INTENT_NONE);
@@ -190,7 +183,7 @@ static void a_locked_copy_does_not_count(void **state)
 
 static void a_request_that_is_cut_short_or_too_long_is_refused(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_READ_MANY);
+	struct cluster *c = cached_bank();
 	struct buf keys = BUF_INIT;
 	for (size_t cut = 1; cut < 8; cut++) {
 		read_many_append_key(&keys, 0, slice_str("a"), /* want_value= */ true);
@@ -218,9 +211,9 @@ static const char *name_of(uint32_t i)
 }
 
 /** Every replica knows that the keys of name_of are absent. */
-static struct cluster *bank_with_absent_keys(uint32_t feature_level)
+static struct cluster *bank_with_absent_keys(void)
 {
-	struct cluster *c = cached_bank(feature_level);
+	struct cluster *c = cached_bank();
 	for (uint32_t i = 0; i < CHECKED; i++)
 		assert_int_equal(call(c, 0, OP_GET, name_of(i), NULL, (struct msg_request){.acks = ACKS_ALL}),
 				 KV_NOT_FOUND);
@@ -244,24 +237,21 @@ static bool is_untouched(const struct cluster *c, const char *key)
 	return version_is_none(on_disk(c, 0, key).ver);
 }
 
-static void checked_keys_get_no_lock_from_level_7_on(void **state)
+static void checked_keys_get_no_lock(void **state)
 {
-	for (uint32_t level = FEATURE_EARLY_LOCKS - 1; level <= FEATURE_EARLY_LOCKS; level++) {
-		struct cluster *c = bank_with_absent_keys(level);
-		assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
-		assert_int_equal(is_untouched(c, "q0"), level == FEATURE_EARLY_LOCKS);
-		assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
-		assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)),
-				 KV_CONDITION_FAILED);
-		assert_reads(c, 1, "a", "11");
-		assert_clean(c);
-		cluster_free(c);
-	}
+	struct cluster *c = bank_with_absent_keys();
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
+	assert_true(is_untouched(c, "q0"));
+	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_CONDITION_FAILED);
+	assert_reads(c, 1, "a", "11");
+	assert_clean(c);
+	cluster_free(c);
 }
 
 static void a_checked_key_is_validated_only_after_the_locks_are_held(void **state)
 {
-	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	struct cluster *c = bank_with_absent_keys();
 	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
 	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
 	heal(c);
@@ -274,7 +264,7 @@ static void a_checked_key_is_validated_only_after_the_locks_are_held(void **stat
 /* The put comes after the transaction, which has found q7 absent. So must the get that follows the put. */
 static void a_read_waits_for_a_transaction_that_has_validated(void **state)
 {
-	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	struct cluster *c = bank_with_absent_keys();
 	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
 	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
 	heal(c);
@@ -294,7 +284,7 @@ static void a_read_waits_for_a_transaction_that_has_validated(void **state)
 
 static void checked_keys_get_locks_if_the_batch_read_fails(void **state)
 {
-	struct cluster *c = bank_with_absent_keys(FEATURE_EARLY_LOCKS);
+	struct cluster *c = bank_with_absent_keys();
 	uint32_t answers = c->answers;
 	drop(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
 	ask(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true));
@@ -309,7 +299,7 @@ static void checked_keys_get_locks_if_the_batch_read_fails(void **state)
 
 static void many_checks_wait_for_a_write_in_flight(void **state)
 {
-	struct cluster *c = bank_with_absent_keys(FEATURE_READ_MANY);
+	struct cluster *c = bank_with_absent_keys();
 	c->nodes[0].hold_writes = true;
 	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
 	uint64_t operations = strong_operations(c);
@@ -323,22 +313,20 @@ static void many_checks_wait_for_a_write_in_flight(void **state)
 	cluster_free(c);
 }
 
-static void checked_keys_are_read_from_the_disks_from_level_9_on(void **state)
+static void checked_keys_are_read_from_the_disks(void **state)
 {
-	for (uint32_t level = FEATURE_COLD_CHECKS - 1; level <= FEATURE_COLD_CHECKS; level++) {
-		for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
-			struct cluster *c = cached_bank(level);
-			assert_int_equal(call(c, i, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
-			assert_int_equal(is_untouched(c, "q0"), level == FEATURE_COLD_CHECKS);
-			assert_reads(c, 1, "a", "11");
-			cluster_free(c);
-		}
+	for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
+		struct cluster *c = cached_bank();
+		assert_int_equal(call(c, i, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
+		assert_true(is_untouched(c, "q0"));
+		assert_reads(c, 1, "a", "11");
+		cluster_free(c);
 	}
 }
 
 static void a_checked_key_that_only_the_disks_have_is_found(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
 	restart_replicas(c);
 
@@ -352,7 +340,7 @@ static void a_transaction_in_parts_validates_too_and_reads_wait_for_it(void **st
 {
 	static char written[TXN_RECORD_KEYS_MAX][8];
 	static struct txn_step steps[CHECKED + 1 + TXN_RECORD_KEYS_MAX];
-	struct cluster *c = bank_with_absent_keys(FEATURE_COLD_CHECKS);
+	struct cluster *c = bank_with_absent_keys();
 	struct msg_request r = checking(c, /* writes= */ true);
 
 	memcpy(steps, r.txn.steps, r.txn.count * sizeof steps[0]);
@@ -388,7 +376,7 @@ static void a_transaction_in_parts_validates_too_and_reads_wait_for_it(void **st
 static void any_node_reads_uncached_and_absent_keys_in_a_batch(void **state)
 {
 	for (node_id i = 0; i <= OUTSIDER; i += OUTSIDER) {
-		struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+		struct cluster *c = cached_bank();
 		restart_replicas(c);
 		assert_true(reads_in_a_batch(c, i, FOUR, "ok:10 ok:10 absent: absent: "));
 		cluster_free(c);
@@ -398,7 +386,7 @@ static void any_node_reads_uncached_and_absent_keys_in_a_batch(void **state)
 static void uncached_keys_beyond_the_first_wave_take_one_request(void **state)
 {
 	static struct txn_step steps[CHECKED];
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	uint64_t operations = strong_operations(c);
 	uint32_t answers = c->answers;
 
@@ -418,7 +406,7 @@ static void uncached_keys_beyond_the_first_wave_take_one_request(void **state)
 
 static void a_disk_that_hangs_delays_a_read_only_briefly(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	restart_replicas(c);
 	uint32_t answers = c->answers;
 
@@ -442,7 +430,7 @@ static struct cluster *bank_with_large_values(void)
 	static char large[BATCH_READ_SIZE_MAX * 2 / 3];
 	struct cluster *c = cluster_make(OUTSIDER + 1);
 	c->record_cache_bytes = 64u << 20;
-	bank_in(c, FEATURE_COLD_CHECKS);
+	bank_in(c);
 
 	memset(large, 'v', sizeof large - 1);
 	assert_int_equal(call(c, 0, OP_PUT, "x", large, strong), KV_OK);
@@ -477,7 +465,7 @@ static void strong_reads_find_the_sizes_of_medium_values_in_two_round_trips(void
 {
 	static char medium[TXN_FOUND_MAX / CHECKED];
 	static struct txn_step steps[CHECKED];
-	struct cluster *c = cached_bank(FEATURE_READ_MANY - 1);
+	struct cluster *c = cached_bank();
 
 	memset(medium, 'v', sizeof medium - 1);
 	for (uint32_t i = 0; i < CHECKED; i++) {
@@ -505,7 +493,7 @@ static void write_past_node_0(struct cluster *c, const char *key)
 
 static void a_key_whose_copies_differ_is_read_alone_and_once(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	write_past_node_0(c, "b");
 
 	uint64_t operations = strong_operations(c);
@@ -516,7 +504,7 @@ static void a_key_whose_copies_differ_is_read_alone_and_once(void **state)
 
 static void a_key_that_is_locked_everywhere_is_not_taken_for_absent(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	die_with_locks(c, request(c, STEPS(add("a", 1), add("b", 1))), /* decides= */ true);
 
 	assert_int_equal(transact(c, 0, FOUR), KV_OK);
@@ -527,7 +515,7 @@ static void a_key_that_is_locked_everywhere_is_not_taken_for_absent(void **state
 /* b becomes 12 only after a has become 11, so the result must not have the old a with the new b. */
 static void the_batch_is_confirmed_after_the_strong_read(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	write_past_node_0(c, "b");
 
 	keep(c, 0, ANY, OP_READ, FOR_REQUESTS);
@@ -547,7 +535,7 @@ static void the_batch_is_confirmed_after_the_strong_read(void **state)
 /** Node 0 reads FIVE, while a and b get the same new value before each of its strong reads. It stops when it has asked for locks. */
 static struct cluster *reader_that_turns_to_locks(void)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	write_past_node_0(c, "a");
 	write_past_node_0(c, "b");
 
@@ -586,7 +574,7 @@ static enum kv_status read_apart(struct cluster *c, node_id i, struct msg_txn st
 
 static void keys_read_apart_are_answered_or_skipped_without_strong_reads(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	write_past_node_0(c, "b");
 	uint64_t operations = strong_operations(c);
 
@@ -598,7 +586,7 @@ static void keys_read_apart_are_answered_or_skipped_without_strong_reads(void **
 
 static void no_key_is_read_apart_without_a_quorum_or_under_a_lock(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	die_with_locks(c, request(c, STEPS(add("a", 1), add("b", 1))), /* decides= */ true);
 	assert_int_equal(read_apart(c, 0, FOUR), KV_OK);
 	assert_string_equal(results, "skipped: skipped: absent: absent: ");
@@ -611,7 +599,7 @@ static void no_key_is_read_apart_without_a_quorum_or_under_a_lock(void **state)
 
 static void only_reads_run_apart(void **state)
 {
-	struct cluster *c = cached_bank(FEATURE_COLD_CHECKS);
+	struct cluster *c = cached_bank();
 	assert_int_equal(read_apart(c, 0, STEPS(get("a"), add("b", 1))), KV_INVALID);
 	assert_reads(c, 1, "b", "10");
 	cluster_free(c);
@@ -621,7 +609,7 @@ static void only_reads_run_apart(void **state)
 
 static void idle_waits_need_no_reads_to_notice_a_missed_write(void **state)
 {
-	struct cluster *c = bank_with_absent_keys(FEATURE_READ_MANY);
+	struct cluster *c = bank_with_absent_keys();
 	uint32_t answers = c->answers;
 	for (uint32_t i = 0; i < CHECKED; i++)
 		ask(c, 0, OP_WAIT, name_of(i), NULL, (struct msg_request){.deadline_ms = DEADLINE_MAX_MS});
@@ -641,8 +629,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replica_needs_one_message_for_all_keys),
-		cmocka_unit_test(at_level_5_any_node_reads_deleted_and_absent_keys_once_they_are_cached),
-		cmocka_unit_test(an_earlier_feature_level_has_no_batch_reads),
+		cmocka_unit_test(any_node_reads_deleted_and_absent_keys),
 		cmocka_unit_test(a_write_that_the_own_replica_missed_is_found),
 		cmocka_unit_test(the_second_round_finds_a_write_during_the_first),
 		cmocka_unit_test(a_lost_message_costs_a_short_wait_and_many_end_the_tries),
@@ -651,12 +638,12 @@ int main(void)
 		cmocka_unit_test(a_weak_copy_does_not_count),
 		cmocka_unit_test(a_locked_copy_does_not_count),
 		cmocka_unit_test(a_request_that_is_cut_short_or_too_long_is_refused),
-		cmocka_unit_test(checked_keys_get_no_lock_from_level_7_on),
+		cmocka_unit_test(checked_keys_get_no_lock),
 		cmocka_unit_test(a_checked_key_is_validated_only_after_the_locks_are_held),
 		cmocka_unit_test(a_read_waits_for_a_transaction_that_has_validated),
 		cmocka_unit_test(checked_keys_get_locks_if_the_batch_read_fails),
 		cmocka_unit_test(many_checks_wait_for_a_write_in_flight),
-		cmocka_unit_test(checked_keys_are_read_from_the_disks_from_level_9_on),
+		cmocka_unit_test(checked_keys_are_read_from_the_disks),
 		cmocka_unit_test(a_checked_key_that_only_the_disks_have_is_found),
 		cmocka_unit_test(a_transaction_in_parts_validates_too_and_reads_wait_for_it),
 		cmocka_unit_test(any_node_reads_uncached_and_absent_keys_in_a_batch),

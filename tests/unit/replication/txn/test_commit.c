@@ -46,7 +46,7 @@ static struct msg_request patient(const struct cluster *c, struct msg_txn txn)
 
 static void many_distant_clients_take_a_few_turns_together(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	spread_out(c);
 	ask(c, 1, OP_TXN, "", NULL, patient(c, STEPS(add("a", 1), add("b", 1))));
 	uint32_t alone = hops_until(c, 1);
@@ -64,7 +64,7 @@ static void many_distant_clients_take_a_few_turns_together(void **state)
 
 static void a_holder_that_is_at_work_keeps_its_lock(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	keep(c, ANY, 2, OP_ACCEPT, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, patient(c, STEPS(add("a", 1))));
 	successes = 0;
@@ -82,7 +82,7 @@ static void a_holder_that_is_at_work_keeps_its_lock(void **state)
 
 static void a_younger_holder_yields_without_an_abort(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	const struct txn_step step = add("a", 1);
 	struct msg_request older = patient(c, (struct msg_txn){1, &step});
 	pass(c, TICK_US);
@@ -138,7 +138,7 @@ static struct version retried_version(struct cluster *c, struct msg_request r, c
 /** True if two members of a group that write one key get versions in their order. */
 static bool members_have_their_own_versions(void)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	struct txn_step steps[] = {add("a", 1), put("a", "never"), add("a", 2), add("b", 5)};
 	steps[1].has_expected = true;
 	struct msg_request r[] = {request(c, (struct msg_txn){1, &steps[0]}),
@@ -169,7 +169,7 @@ static void each_member_of_a_group_has_its_own_result_and_version(void **state)
 
 static bool two_tries_in_one_line_count_once(void)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	const struct txn_step step = add("a", 1);
 	struct msg_request r = request(c, (struct msg_txn){1, &step});
 	line_up(c, (struct msg_request[]){r, r}, 2);
@@ -192,7 +192,7 @@ static void two_tries_of_a_request_never_share_a_group(void **state)
 
 static void an_older_transaction_passes_those_that_wait(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	const struct txn_step steps[] = {add("a", 1), put("a", "young"), put("a", "old")};
 	struct msg_request r[ARRAY_SIZE(steps)];
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
@@ -207,7 +207,7 @@ static void an_older_transaction_passes_those_that_wait(void **state)
 
 static void a_member_that_is_cancelled_or_late_leaves_its_group(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	const struct txn_step steps[] = {add("a", 1), add("a", 20), add("a", 300), add("a", 4000)};
 	struct msg_request r[ARRAY_SIZE(steps)];
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
@@ -226,7 +226,7 @@ static void a_member_that_is_cancelled_or_late_leaves_its_group(void **state)
 
 static void a_member_does_not_fail_for_the_key_of_another(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	char *large = memset(xcalloc(1, VALUE_SIZE_DEFAULT_MAX), 'x', VALUE_SIZE_DEFAULT_MAX - 1);
 	char names[TXN_FOUND_MAX / VALUE_SIZE_DEFAULT_MAX + 1][4];
 	struct txn_step steps[1 + ARRAY_SIZE(names)] = {add("a", 1)};
@@ -261,19 +261,11 @@ static struct msg_txn put_many(struct many *m)
 	return (struct msg_txn){MANY_KEYS, m->steps};
 }
 
-static void a_large_transaction_needs_its_feature_level(void **state)
-{
-	static struct many m;
-	struct cluster *c = bank(FEATURE_TXN);
-	assert_int_equal(transact(c, 0, put_many(&m)), KV_TOO_LARGE);
-	cluster_free(c);
-}
-
 /** Returns whether the transaction, whose coordinator dies after so many hops, has committed. It must be whole either way. */
 static bool commits_if_it_dies_after(uint32_t hops)
 {
 	static struct many m;
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	struct msg_request r = patient(c, put_many(&m));
 	keep(c, ANY, ANY, ANY, FOR_BOTH);
 	ask(c, 2, OP_TXN, "", NULL, r);
@@ -345,7 +337,7 @@ static struct txn_name name_of(const struct cluster *c, uint64_t client, uint64_
 
 static void a_part_is_not_given_up_while_its_parent_is_linked_to_a_group(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	const struct txn_name group = name_of(c, 101, 1), member = name_of(c, 102, 1), large = name_of(c, 102, 2),
 			      part = name_of(c, 103, 2);
 	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, member, .parent = group, .member = true}),
@@ -361,7 +353,7 @@ static void a_part_is_not_given_up_while_its_parent_is_linked_to_a_group(void **
 /** True if a group can commit after the outcome of a member, whose own time has run out, was asked for. */
 static bool commits_after_the_outcome(void)
 {
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	struct txn_name group = name_of(c, 101, 1), member = name_of(c, 102, 1);
 	member.t0 -= hlc_from_ms(TXN_KEEP_MS - 500);
 	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, member, .parent = group, .member = true}),
@@ -386,7 +378,7 @@ static void a_link_lasts_as_long_as_its_group_can_commit(void **state)
 static void a_large_transaction_leaves_room_for_others(void **state)
 {
 	static struct many m;
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	spread_out(c);
 	ask(c, 2, OP_TXN, "", NULL, patient(c, STEPS(add("b", 1))));
 	uint32_t alone = hops_until(c, 1);
@@ -431,7 +423,7 @@ static void assert_all_hold(const struct cluster *c, const char *key, const char
 
 static void a_lock_does_not_move_the_old_value(void **state)
 {
-	struct cluster *c = bank(FEATURE_SPLICE);
+	struct cluster *c = bank();
 	assert_int_equal(transact(c, 0, STEPS(put("a", large('x')))), KV_OK);
 	pass(c, 2 * PROMISE_AGE_US);
 	/* The record and the unlock, to two replicas each. */
@@ -441,18 +433,10 @@ static void a_lock_does_not_move_the_old_value(void **state)
 	cluster_free(c);
 }
 
-static void nodes_below_the_feature_level_get_whole_values(void **state)
-{
-	struct cluster *c = bank(FEATURE_TXN);
-	assert_int_equal(transact(c, 1, STEPS(put("a", large('x')))), KV_OK);
-	assert_int_equal(copies_for(c, STEPS(put("a", "short"))), 2);
-	cluster_free(c);
-}
-
 static void a_replica_that_missed_the_old_value_gets_the_whole_lock(void **state)
 {
 	for (node_id behind = 0; behind < 3; behind++) {
-		struct cluster *c = bank(FEATURE_SPLICE);
+		struct cluster *c = bank();
 		drop(c, ANY, behind, OP_ACCEPT, FOR_REQUESTS);
 		drop(c, ANY, behind, OP_PUSH, FOR_REQUESTS);
 		assert_int_equal(transact(c, behind == 0, STEPS(put("a", large('x')))), KV_OK);
@@ -487,7 +471,7 @@ static void the_type_survives_locks_whose_holder_died(void **state)
 {
 	bool committed = false;
 	for (uint32_t hops = 1; !committed; hops++) {
-		struct cluster *c = bank(FEATURE_TYPES);
+		struct cluster *c = bank();
 		assert_true(hops < 30);
 		assert_int_equal(transact(c, 0, STEPS(put_set("a"))), KV_OK);
 		spread_out(c);
@@ -510,12 +494,9 @@ static void the_type_survives_locks_whose_holder_died(void **state)
 	}
 }
 
-static void a_collection_needs_its_level_its_encoding_and_a_reader_that_knows_types(void **state)
+static void a_collection_needs_its_encoding_and_a_reader_that_knows_types(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
-	assert_int_equal(transact(c, 0, STEPS(put_set("a"))), KV_UNSUPPORTED);
-	cluster_free(c);
-	c = bank(FEATURE_TYPES);
+	struct cluster *c = bank();
 	struct txn_step cut = put_set("a"), peek = get("a");
 	cut.value.size--;
 	peek.optional = true;
@@ -531,7 +512,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_type_survives_locks_whose_holder_died),
-		cmocka_unit_test(a_collection_needs_its_level_its_encoding_and_a_reader_that_knows_types),
+		cmocka_unit_test(a_collection_needs_its_encoding_and_a_reader_that_knows_types),
 		cmocka_unit_test(many_distant_clients_take_a_few_turns_together),
 		cmocka_unit_test(a_holder_that_is_at_work_keeps_its_lock),
 		cmocka_unit_test(a_younger_holder_yields_without_an_abort),
@@ -540,13 +521,11 @@ int main(void)
 		cmocka_unit_test(an_older_transaction_passes_those_that_wait),
 		cmocka_unit_test(a_member_that_is_cancelled_or_late_leaves_its_group),
 		cmocka_unit_test(a_member_does_not_fail_for_the_key_of_another),
-		cmocka_unit_test(a_large_transaction_needs_its_feature_level),
 		cmocka_unit_test(a_large_transaction_is_whole_wherever_its_coordinator_dies),
 		cmocka_unit_test(a_part_is_not_given_up_while_its_parent_is_linked_to_a_group),
 		cmocka_unit_test(a_link_lasts_as_long_as_its_group_can_commit),
 		cmocka_unit_test(a_large_transaction_leaves_room_for_others),
 		cmocka_unit_test(a_lock_does_not_move_the_old_value),
-		cmocka_unit_test(nodes_below_the_feature_level_get_whole_values),
 		cmocka_unit_test(a_replica_that_missed_the_old_value_gets_the_whole_lock),
 	};
 	return test_run("core_commit", tests);

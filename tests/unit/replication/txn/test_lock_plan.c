@@ -14,10 +14,10 @@ _Static_assert(KEYS > TXN_FOUND_MAX / LARGE_SIZE && KEYS > TXN_RECORD_KEYS_MAX,
 static char names[KEYS][8];
 static struct version versions[KEYS];
 
-static struct cluster *bank_with_large_values(uint32_t feature_level, uint32_t count)
+static struct cluster *bank_with_large_values(uint32_t count)
 {
 	static char value[LARGE_SIZE + 1];
-	struct cluster *c = bank_in(cluster_make(OUTSIDER + 1), feature_level);
+	struct cluster *c = bank_in(cluster_make(OUTSIDER + 1));
 
 	memset(value, 'x', LARGE_SIZE);
 	for (uint32_t i = 0; i < KEYS; i++)
@@ -43,7 +43,7 @@ static struct msg_request deleting(const struct cluster *c, uint32_t count, bool
 
 static void values_beyond_the_limit_are_not_stored_again_and_can_be_deleted_blindly(void **state)
 {
-	struct cluster *c = bank_with_large_values(FEATURE_LOCK_SIZES, KEYS);
+	struct cluster *c = bank_with_large_values(KEYS);
 
 	for (node_id node = 0; node <= OUTSIDER; node += OUTSIDER) {
 		assert_int_equal(call(c, node, OP_TXN, "", NULL, deleting(c, KEYS, /* blind= */ false)),
@@ -63,12 +63,10 @@ static void values_beyond_the_limit_are_not_stored_again_and_can_be_deleted_blin
 
 static void a_large_value_within_the_limit_is_part_of_the_transaction(void **state)
 {
-	for (uint32_t level = FEATURE_LOCK_SIZES - 1; level <= FEATURE_LOCK_SIZES; level++) {
-		struct cluster *c = bank_with_large_values(level, 1);
-		assert_int_equal(call(c, OUTSIDER, OP_TXN, "", NULL, deleting(c, KEYS, /* blind= */ false)), KV_OK);
-		assert_int_equal(call(c, 1, OP_GET, names[0], NULL, strong), KV_NOT_FOUND);
-		cluster_free(c);
-	}
+	struct cluster *c = bank_with_large_values(1);
+	assert_int_equal(call(c, OUTSIDER, OP_TXN, "", NULL, deleting(c, KEYS, /* blind= */ false)), KV_OK);
+	assert_int_equal(call(c, 1, OP_GET, names[0], NULL, strong), KV_NOT_FOUND);
+	cluster_free(c);
 }
 
 static enum kv_status lock(struct cluster *c, hlc_t t0, uint32_t value_max)
@@ -102,7 +100,7 @@ static enum kv_status lock(struct cluster *c, hlc_t t0, uint32_t value_max)
 /* With its intent, the value is larger than the LOCK allows. */
 static void a_lock_that_is_sent_again_is_not_declined(void **state)
 {
-	struct cluster *c = bank_with_large_values(FEATURE_LOCK_SIZES, 0);
+	struct cluster *c = bank_with_large_values(0);
 	hlc_t t0 = clock_of(c, 0);
 
 	assert_int_equal(lock(c, t0, /* value_max= */ 1), KV_CONDITION_FAILED);
@@ -118,7 +116,7 @@ static void a_patient_sender_gets_the_time_that_a_large_value_takes(void **state
 	memset(value, 'x', sizeof value - 1);
 
 	for (uint16_t wishes = 0; wishes <= WISH_PATIENT; wishes += WISH_PATIENT) {
-		struct cluster *c = bank(FEATURE_LOCK_SIZES);
+		struct cluster *c = bank();
 		const struct msg_request splice = {.level = LEVEL_STRONG,
 						   .deadline_ms = 200,
 						   .update.action = UPDATE_SPLICE,

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/model/catalog.h"
+#include "replication/txn/txns.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define SETTLE_US (5 * USEC_PER_SEC)
@@ -26,8 +27,6 @@ static void note(const struct cluster *c)
 static struct cluster *unnamed(uint32_t node_count)
 {
 	struct cluster *c = cluster_make(node_count);
-	c->map.feature_level = FEATURE_TXN;
-	c->features = (1u << FEATURE_TXN) - 1;
 	c->save_maps = true;
 	c->on_answer = note;
 	for (node_id i = 0; i < node_count; i++)
@@ -93,6 +92,13 @@ static bool holds(struct cluster *c, const char *key, const char *value)
 static bool lock_keys(struct cluster *c)
 {
 	uint32_t answers = c->answers;
+
+	/* As after a conflict, its locks go through node 0. */
+	struct txns *txns = c->nodes[1].core->txns;
+	txns->contended_us = xrealloc(txns->contended_us, TXN_CONTENDED_KEYS * sizeof *txns->contended_us);
+	for (uint32_t i = 0; i < TXN_CONTENDED_KEYS; i++)
+		txns->contended_us[i] = USEC_NEVER;
+
 	keep(c, 0, 1, OP_REWRITE, FOR_REPLIES);
 	ask(c, 1, OP_TXN, "", NULL, transfer(c));
 	return c->answers == answers;
@@ -381,24 +387,14 @@ static struct spare_bucket spare_at(const struct cluster *c, node_id i)
 	return node_core_catalog(c->nodes[i].core)->spare;
 }
 
-/** A cluster that has just been upgraded. */
+/** A cluster whose first map had no catalog, as that of an early release. */
 static struct cluster *with_spare(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_TXN;
-	c->features = (1u << FEATURE_SPARE) - 1;
 	c->save_maps = c->keeps_spare = true;
 	c->on_answer = note;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
-	pass(c, SETTLE_US);
-	assert_int_equal(node_core_catalog(c->nodes[0].core)->version, 0);
-	struct cluster_map *before = cluster_map_new(&c->nodes[0].core->map->desc);
-	c->map = before->desc;
-	c->map.epoch++;
-	c->map.feature_level = FEATURE_SPARE;
-	give_map_to_all(c);
-	cluster_map_free(before);
 	pass(c, SETTLE_US);
 	assert_true(spare_at(c, 2).number != 0 && spare_at(c, 2).bound != 0);
 	return c;
@@ -459,8 +455,6 @@ static void a_spare_bucket_that_is_written_to_is_given_up(void **state)
 static void a_standby_reads_a_bucket_without_a_name_and_its_cores_refuse_every_write(void **state)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_RESTORE;
-	c->features = (1u << FEATURE_RESTORE) - 1;
 	c->save_maps = true;
 	c->on_answer = note;
 	for (node_id i = 0; i < 3; i++)

@@ -12,7 +12,7 @@ static hlc_t wall_of(const struct cluster *c) { return hlc_from_wall_us(now_of(c
 /** Node 0 has kept a ballot for key a since REST_US. */
 static struct cluster *with_old_promise(void)
 {
-	struct cluster *c = bank(FEATURE_MERGE);
+	struct cluster *c = bank();
 	for (int i = 0; i < 3; i++)
 		assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
 	assert_int_not_equal(stats_of(c, 0).ballots_ahead, 0);
@@ -57,7 +57,7 @@ static void a_write_of_a_client_that_lags_takes_no_old_ballot(void **state)
 /* TTLs and the idle times of streams go by the same clock. */
 static void a_replica_that_restarts_draws_no_clock_ahead(void **state)
 {
-	struct cluster *c = bank(FEATURE_MERGE);
+	struct cluster *c = bank();
 	crash(c, 1);
 	start(c, 1);
 	for (int i = 0; i < 30; i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Transactions on whole cores, at the feature level of release 0.2.0: their cost, and what each way of dying leaves behind. */
+/* Transactions on whole cores: their cost, and what each way of dying leaves behind. */
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
@@ -19,7 +19,7 @@ static void assert_reads_at(struct cluster *c, enum msg_level level, const char 
 
 static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	uint32_t answers = c->answers;
 	uint64_t requests = stats_of(c, 1).replica_requests;
 	for (node_id i = 0; i < 3; i++)
@@ -44,7 +44,7 @@ static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
 
 static void steps_see_each_other_and_a_refusal_writes_nothing(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct txn_step create = put("a", "x"), next = put("b", "y"), copy = put("c", "");
 	create.has_expected = create.optional = next.chained = copy.copies = true;
 	assert_int_equal(transact(c, 1, STEPS(get("c"), create, next, add("a", 1), get("a"), copy, add("c", 1))),
@@ -64,7 +64,7 @@ static void steps_see_each_other_and_a_refusal_writes_nothing(void **state)
 
 static void a_lock_does_not_count_as_a_change_of_an_absent_key(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 1, OP_GET, "c", NULL, strong), KV_NOT_FOUND);
 	const struct txn_step watch = {.kind = STEP_CHECK,
 				       .key = slice_str("c"),
@@ -81,7 +81,7 @@ static void a_lock_does_not_count_as_a_change_of_an_absent_key(void **state)
 
 static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3), put("c", "new")));
 	die_with_locks(c, r, /* decides= */ false);
 	for (enum msg_level level = LEVEL_EVENTUAL; level <= LEVEL_STRONG; level++) {
@@ -103,7 +103,7 @@ static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
 static void a_read_of_the_size_alone_sees_through_a_lock(void **state)
 {
 	for (int decides = 0; decides < 2; decides++) {
-		struct cluster *c = bank(FEATURE_TXN);
+		struct cluster *c = bank();
 		die_with_locks(c, request(c, STEPS(put("a", "longer"), put("new", "n"))), decides);
 		struct msg_request head = {.level = LEVEL_EVENTUAL, .range.keys_only = true};
 		assert_int_equal(call(c, 1, OP_GET, "a", NULL, head), KV_OK);
@@ -119,7 +119,7 @@ static void a_read_of_the_size_alone_sees_through_a_lock(void **state)
 
 static void only_an_eventual_read_misses_a_decision(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3)));
 	die_with_locks(c, r, /* decides= */ true);
 	assert_reads_at(c, LEVEL_EVENTUAL, "a", "10");
@@ -142,9 +142,10 @@ static void only_an_eventual_read_misses_a_decision(void **state)
 enum { OTHER_KEYS = 200 };
 
 /** Returns how many records a node has scanned to find them. */
-static uint64_t end_locks_after_a_restart(uint32_t feature_level)
+static uint64_t end_locks_after_a_restart(bool lacks_due_index)
 {
-	struct cluster *c = bank(feature_level);
+	struct cluster *c = bank();
+	c->lacks_due_index = lacks_due_index;
 	for (int i = 0; i < OTHER_KEYS; i++) {
 		char key[32];
 		snprintf(key, sizeof key, "other-%d", i);
@@ -168,13 +169,13 @@ static uint64_t end_locks_after_a_restart(uint32_t feature_level)
 
 static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void **state)
 {
-	assert_true(end_locks_after_a_restart(FEATURE_TXN) >= OTHER_KEYS);
-	assert_int_equal(end_locks_after_a_restart(FEATURE_DUE), 0);
+	assert_true(end_locks_after_a_restart(/* lacks_due_index= */ true) >= OTHER_KEYS);
+	assert_int_equal(end_locks_after_a_restart(/* lacks_due_index= */ false), 0);
 }
 
 static void a_lock_that_arrives_late_does_not_write_again(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
 	struct record locked = on_disk(c, 0, "a");
 	const struct rewrite lock = {.kind = REWRITE_LOCK, .name = intent_decode(locked.value).holder};
@@ -218,7 +219,7 @@ static void unlock_with_delta(struct cluster *c, const char *key, const char *ba
 /* After an unsafe recovery, the survivors may have a lock that a failed ballot has put on an older value. */
 static void a_delta_that_does_not_fit_is_reported(void **state)
 {
-	struct cluster *c = bank(FEATURE_VALUE_DELTAS);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 0, OP_PUT, "b", LONG_VALUE, strong), KV_OK);
 	pass(c, 2 * PROMISE_AGE_US);
 	die_with_locks(c, request(c, STEPS(put("a", "x"), put("b", "y"))), /* decides= */ false);
@@ -235,16 +236,17 @@ static void a_delta_that_does_not_fit_is_reported(void **state)
 
 static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request older = request(c, STEPS(add("a", 1)));
 	pass(c, TICK_US);
+	lock_through_node_0(c);
 	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(add("a", 100), add("b", 100))));
 	successes = 0;
 	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(add("b", 1))));
 	ask(c, 0, OP_TXN, "", NULL, older);
 	pass(c, TXN_PATIENCE_US / 2);
-	assert_int_equal(successes, 1);
+	assert_int_equal(successes, 2); /* the holder has given up both its locks */
 	assert_string_equal(results, "ok:11 ");
 	heal(c);
 	release_kept(c);
@@ -259,7 +261,8 @@ static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 /** True if a put is answered while a transaction that has read its key can still commit. */
 static bool put_overtakes_a_lock(void)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
+	lock_through_node_0(c);
 	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(get("a"), add("b", 1))));
 	successes = 0;
@@ -286,7 +289,7 @@ static void a_put_waits_for_a_lock(void **state)
 /** True if a key is locked below the bound of its bucket, where that is AHEAD_MS ahead of all clocks. */
 static bool locks_below_the_bound(uint64_t ahead_ms)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
 	assert_int_equal(transact(c, 0, STEPS(add("a", 1))), KV_OK); /* it may leave a ballot promised */
 	hlc_t bound = clock_of(c, 0) + hlc_from_ms(ahead_ms);
@@ -317,7 +320,7 @@ static void hold_all(struct cluster *c, usec_t until_us)
 
 static void a_transaction_takes_no_lock_during_the_hold_of_a_backup(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	hold_all(c, c->mono_us + 10 * USEC_PER_SEC);
 	assert_int_equal(transact(c, 2, STEPS(add("a", 1))), KV_DEADLINE);
 	assert_false(c->result.in_doubt);
@@ -334,7 +337,7 @@ static void a_transaction_takes_no_lock_during_the_hold_of_a_backup(void **state
 
 static void a_value_keeps_its_expiry_under_a_lock(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 0, OP_PUT, "a", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 1000}),
 			 KV_OK);
 	die_with_locks(c, request(c, STEPS(put("a", "2"))), /* decides= */ false);
@@ -349,7 +352,7 @@ static void a_value_keeps_its_expiry_under_a_lock(void **state)
 
 static void a_transaction_older_than_its_record_is_never_applied(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = request(c, STEPS(add("a", 1)));
 	r.t0 -= hlc_from_ms(TXN_KEEP_MS - 500);
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
@@ -365,7 +368,7 @@ static void a_transaction_older_than_its_record_is_never_applied(void **state)
 static void a_recallable_transaction_keeps_the_numbers_of_all_its_steps(void **state)
 {
 	enum { COUNT = 3000 };
-	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct cluster *c = bank();
 	CLEANUP(free_ptr) struct txn_step *steps = xcalloc(COUNT, sizeof *steps);
 	for (size_t i = 0; i < COUNT; i++)
 		steps[i] = add("a", 1);
@@ -382,7 +385,7 @@ static void a_recallable_transaction_keeps_the_numbers_of_all_its_steps(void **s
 
 static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	char *large = xcalloc(1, VALUE_SIZE_DEFAULT_MAX);
 	memset(large, 'x', VALUE_SIZE_DEFAULT_MAX - 1);
 	struct msg_request r = request(c, STEPS(put("a", large), get("a")));
@@ -403,7 +406,7 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 
 static void a_short_request_cannot_make_large_values_without_bound(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct txn_step steps[TXN_MADE_MAX / VALUE_SIZE_DEFAULT_MAX + 1];
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
 		steps[i] = put("a", "x");
@@ -417,7 +420,7 @@ static void a_short_request_cannot_make_large_values_without_bound(void **state)
 
 static void other_steps_under_the_same_id_learn_nothing(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = request(c, STEPS(add("a", 1)));
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
 	const struct txn_step other = add("b", 1);
@@ -432,7 +435,7 @@ static void other_steps_under_the_same_id_learn_nothing(void **state)
 
 static void a_retried_update_does_not_return_the_intent(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 0, OP_PUT, "a", "more than 7 bytes", strong), KV_OK);
 	struct msg_request r = request(c, (struct msg_txn){0});
 	r.update = (struct msg_update){.action = UPDATE_KEEP, .want_old = true};
@@ -446,7 +449,7 @@ static void a_retried_update_does_not_return_the_intent(void **state)
 
 static void a_retry_finds_its_write_under_a_lock_that_outlasts_its_time(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = request(c, (struct msg_txn){0});
 	assert_int_equal(call(c, 0, OP_PUT, "a", "1", r), KV_OK);
 	pass(c, USEC_PER_SEC);
@@ -460,7 +463,7 @@ static void a_retry_finds_its_write_under_a_lock_that_outlasts_its_time(void **s
 
 static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ false);
 	c->nodes[0].disk_low = c->nodes[1].disk_low = true;
 	pass(c, TICK_US);
@@ -473,7 +476,7 @@ static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
 
 static void other_buckets_and_the_records_themselves_are_refused(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct txn_step elsewhere = add("b", 1);
 	elsewhere.bucket = 5;
 	assert_int_equal(transact(c, 0, STEPS(add("a", 1), elsewhere)), KV_REFUSED);
@@ -496,7 +499,7 @@ static void other_buckets_and_the_records_themselves_are_refused(void **state)
 
 static void an_unknown_bucket_is_ordinary_unless_the_client_knows_better(void **state)
 {
-	struct cluster *c = bank(FEATURE_TXN);
+	struct cluster *c = bank();
 	struct msg_request r = {.bucket = 5, .defaults = DEFAULTS_NONE | DEFAULTS_STRONG_WRITES};
 	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_NOT_READY);
 	assert_int_equal(stats_of(c, 0).direct_puts, 0);

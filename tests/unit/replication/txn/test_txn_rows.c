@@ -34,24 +34,22 @@ static void keep_notes(struct cluster *c)
 
 static void a_key_that_stays_absent_gets_no_index_row_and_no_note(void **state)
 {
-	for (uint32_t level = FEATURE_STAYS_ABSENT - 1; level <= FEATURE_STAYS_ABSENT; level++) {
-		struct cluster *c = bank(level);
-		keep_notes(c);
-		die_with_locks(c, request(c, STEPS(add("a", 1), get("b"), get("c"))), /* decides= */ true);
-		assert_int_equal(on_disk(c, 1, "c").intent, INTENT_ON_ABSENT);
-		assert_int_equal(index_rows(c), level < FEATURE_STAYS_ABSENT);
-		pass(c, 4 * TXN_ORPHAN_US);
-		assert_clean(c);
-		assert_int_equal(index_rows(c), 0);
-		assert_int_equal(stats_of(c, 1).index_unlisted > 0, level < FEATURE_STAYS_ABSENT);
-		assert_int_equal(stats_of(c, 1).feed_notes, 2); /* a, in both journals */
-		cluster_free(c);
-	}
+	struct cluster *c = bank();
+	keep_notes(c);
+	die_with_locks(c, request(c, STEPS(add("a", 1), get("b"), get("c"))), /* decides= */ true);
+	assert_int_equal(on_disk(c, 1, "c").intent, INTENT_ON_ABSENT);
+	assert_int_equal(index_rows(c), 0);
+	pass(c, 4 * TXN_ORPHAN_US);
+	assert_clean(c);
+	assert_int_equal(index_rows(c), 0);
+	assert_int_equal(stats_of(c, 1).index_unlisted, 0);
+	assert_int_equal(stats_of(c, 1).feed_notes, 2); /* a, in both journals */
+	cluster_free(c);
 }
 
 static void a_scan_finds_a_key_that_is_committed_and_still_locked(void **state)
 {
-	struct cluster *c = bank(FEATURE_STAYS_ABSENT);
+	struct cluster *c = bank();
 	die_with_locks(c, request(c, STEPS(get("a"), get("c"), put("c", "new"), get("c"), get("d"))),
 		       /* decides= */ true);
 	assert_int_equal(call(c, 0, OP_RANGE, "", NULL, strong), KV_OK);
@@ -62,7 +60,7 @@ static void a_scan_finds_a_key_that_is_committed_and_still_locked(void **state)
 
 static void a_value_that_replaces_such_a_lock_gets_its_row(void **state)
 {
-	struct cluster *c = bank(FEATURE_STAYS_ABSENT);
+	struct cluster *c = bank();
 	die_with_locks(c, request(c, STEPS(add("a", 1), get("c"))), /* decides= */ true);
 	struct msg m = replica_msg(c, OP_PUSH, "c");
 	m.replica.record = whole_record((struct version){clock_of(c, 1) + hlc_from_ms(1), 1}, "later");
@@ -73,7 +71,7 @@ static void a_value_that_replaces_such_a_lock_gets_its_row(void **state)
 
 static void a_value_that_a_transaction_deletes_or_finds_expired_loses_its_row(void **state)
 {
-	struct cluster *c = bank(FEATURE_STAYS_ABSENT);
+	struct cluster *c = bank();
 	const struct txn_step deletion = {STEP_UPDATE, .key = slice_str("d"), .update.action = UPDATE_DELETE};
 	assert_int_equal(call(c, 0, OP_PUT, "c", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 10}),
 			 KV_OK);
@@ -87,7 +85,7 @@ static void a_value_that_a_transaction_deletes_or_finds_expired_loses_its_row(vo
 
 static void an_unlist_that_meets_such_a_lock_removes_the_row(void **state)
 {
-	struct cluster *c = bank(FEATURE_STAYS_ABSENT);
+	struct cluster *c = bank();
 	assert_int_equal(call(c, 0, OP_PUT, "c", "1", strong), KV_OK);
 	drop(c, ANY, ANY, OP_UNLIST, FOR_REQUESTS);
 	assert_int_equal(call(c, 0, OP_DEL, "c", NULL, strong), KV_OK);
@@ -143,24 +141,22 @@ static void assert_is_pushed(struct slice list)
 
 static void reads_and_survivors_complete_a_push_from_a_small_record(void **state)
 {
-	for (uint32_t level = FEATURE_VALUE_DELTAS - 1; level <= FEATURE_VALUE_DELTAS; level++) {
-		struct cluster *c = bank(level);
-		assert_int_equal(die_in_a_push(c) < OLD_ITEM_SIZE / 4, level == FEATURE_VALUE_DELTAS);
-		assert_int_equal(call(c, 1, OP_GET, "list", NULL, strong), KV_OK);
-		assert_is_pushed(buf_slice(&c->value));
-		assert_int_equal(on_disk(c, 1, "list").intent, INTENT_ON_VALUE);
-		pass(c, 4 * TXN_ORPHAN_US);
-		assert_clean(c);
-		assert_is_pushed(on_disk(c, 1, "list").value);
-		cluster_free(c);
-	}
+	struct cluster *c = bank();
+	assert_true(die_in_a_push(c) < OLD_ITEM_SIZE / 4);
+	assert_int_equal(call(c, 1, OP_GET, "list", NULL, strong), KV_OK);
+	assert_is_pushed(buf_slice(&c->value));
+	assert_int_equal(on_disk(c, 1, "list").intent, INTENT_ON_VALUE);
+	pass(c, 4 * TXN_ORPHAN_US);
+	assert_clean(c);
+	assert_is_pushed(on_disk(c, 1, "list").value);
+	cluster_free(c);
 }
 
 /** An attempt may ask for a lock twice, and its first ballot may have reached one replica before another write. */
 static void a_read_of_a_failed_lock_on_another_value_asks_a_quorum(void **state)
 {
 	CLEANUP(buf_release) struct buf other = BUF_INIT;
-	struct cluster *c = bank(FEATURE_VALUE_DELTAS);
+	struct cluster *c = bank();
 	die_in_a_push(c);
 	struct record failed = on_disk(c, 1, "list");
 	buf_append_slice(&other, failed.value);
@@ -184,7 +180,7 @@ static void a_busy_list_is_locked_without_a_prepare(void **state)
 {
 	static const char item[PROMISE_VALUE_MAX];
 	CLEANUP(buf_release) struct buf operand = BUF_INIT;
-	struct cluster *c = bank(FEATURE_VALUE_DELTAS);
+	struct cluster *c = bank();
 	for (int i = 0; i < 3; i++) {
 		uint64_t ballots = stats_of(c, 0).ballots;
 		struct msg_request r = request(c, STEPS(pushing(slice_of(item, sizeof item), &operand)));

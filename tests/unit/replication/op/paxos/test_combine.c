@@ -29,11 +29,9 @@ static void note(const struct cluster *c)
 		memcpy(h->value, c->value.data, MIN(c->value.size, sizeof h->value - 1));
 }
 
-static struct cluster *cluster_at(uint32_t level)
+static struct cluster *settled_cluster(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = level;
-	c->features = (1u << level) - 1;
 	c->on_answer = note;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
@@ -103,7 +101,7 @@ static void assert_counted(const struct cluster *c, uint32_t count)
 
 static void waiting_increments_take_one_write_and_each_is_found_again(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	hlc_t t0 = queue_adds(c, 10);
 	uint64_t requests = stats_of(c, 1).replica_requests;
 	release_kept(c);
@@ -130,20 +128,9 @@ static void waiting_increments_take_one_write_and_each_is_found_again(void **sta
 	cluster_free(c);
 }
 
-static void below_the_feature_level_each_write_has_a_ballot(void **state)
-{
-	struct cluster *c = cluster_at(FEATURE_COMBINE - 1);
-	queue_adds(c, 10);
-	uint64_t requests = stats_of(c, 1).replica_requests;
-	release_kept(c);
-	assert_counted(c, 10);
-	assert_int_equal(stats_of(c, 1).replica_requests, requests + 10);
-	cluster_free(c);
-}
-
 static void each_condition_is_judged_on_the_write_before_it(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	const struct msg_request if_absent = {.level = LEVEL_STRONG, .has_expected = true};
 	queue_adds(c, 2);
 	ask(c, 0, OP_CAS, "k", "refused", if_absent);
@@ -173,7 +160,7 @@ static void each_condition_is_judged_on_the_write_before_it(void **state)
 static void retries_after_the_coordinator_died_count_once(void **state)
 {
 	for (int arrives = 0; arrives <= 1; arrives++) {
-		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		struct cluster *c = settled_cluster();
 		hlc_t t0 = queue_adds(c, 10);
 		drop(c, 0, 2, OP_ACCEPT, FOR_REQUESTS);
 		drop(c, ANY, ANY, OP_ACCEPT, arrives ? FOR_REPLIES : FOR_REQUESTS);
@@ -194,7 +181,7 @@ static void retries_after_the_coordinator_died_count_once(void **state)
 static void one_more_ballot_settles_all_writes_of_a_lost_one(void **state)
 {
 	for (int arrives = 0; arrives <= 1; arrives++) {
-		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		struct cluster *c = settled_cluster();
 		queue_adds(c, 10);
 		drop(c, ANY, ANY, OP_ACCEPT, arrives ? FOR_REPLIES : FOR_REQUESTS);
 		if (!arrives) { /* the own replica refuses it */
@@ -215,7 +202,7 @@ static void one_more_ballot_settles_all_writes_of_a_lost_one(void **state)
 
 static void a_write_joins_no_ballot_below_its_clients_eventual_write(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	queue_adds(c, 1);
 	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES); /* of the replica that is asked late */
 	pass(c, TICK_US);
@@ -231,7 +218,7 @@ static void a_write_joins_no_ballot_below_its_clients_eventual_write(void **stat
 
 static void a_late_first_try_does_not_join_its_own_retry(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	hlc_t t0 = clock_of(c, 0);
 	pass(c, USEC_PER_SEC);
 	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES);
@@ -247,7 +234,7 @@ static void a_late_first_try_does_not_join_its_own_retry(void **state)
 
 static void replicas_remember_combined_writes_that_the_lineage_has_dropped(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	hlc_t t0 = queue_adds(c, 5 * BALLOT_WRITES_MAX);
 	release_kept(c);
 	assert_counted(c, 5 * BALLOT_WRITES_MAX);
@@ -262,7 +249,7 @@ static void replicas_remember_combined_writes_that_the_lineage_has_dropped(void 
 static void a_preempted_ballot_is_decided_after_the_lineage_has_dropped_it(void **state)
 {
 	for (int adopted = 0; adopted <= 1; adopted++) {
-		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		struct cluster *c = settled_cluster();
 		hlc_t t0 = queue_adds(c, 10);
 		keep(c, 0, 1, OP_ACCEPT, FOR_REQUESTS);
 		keep(c, 0, 2, OP_ACCEPT, FOR_REQUESTS);
@@ -311,7 +298,7 @@ static void land_on_lone_attempt(struct cluster *c)
 static void a_retry_stays_in_doubt_after_the_lineage_has_lost_a_derived_write(void **state)
 {
 	for (int is_overwritten = 0; is_overwritten <= 1; is_overwritten++) {
-		struct cluster *c = cluster_at(FEATURE_AVAILABLE);
+		struct cluster *c = settled_cluster();
 		hlc_t t0 = queue_adds(c, 1);
 		land_on_lone_attempt(c);
 
@@ -340,7 +327,7 @@ static void an_update_passes_the_queue_for_memory_unless_it_returns_the_value(vo
 {
 	static char large[4 * MEMORY_TRIFLE_SIZE];
 	const struct msg_request swap = {.level = LEVEL_STRONG, .update = {.action = UPDATE_SET, .want_old = true}};
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	memset(large, 'v', sizeof large - 2);
 	assert_int_equal(call(c, 0, OP_PUT, "k", large, strong), KV_OK);
 
@@ -357,7 +344,7 @@ static void an_update_passes_the_queue_for_memory_unless_it_returns_the_value(vo
 static void a_retry_waits_for_memory_and_then_finds_its_first_try(void **state)
 {
 	static char large[4 * MEMORY_TRIFLE_SIZE];
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	memset(large, 'v', sizeof large - 2);
 	assert_int_equal(call(c, 0, OP_PUT, "k", large, (struct msg_request){.level = LEVEL_STRONG}), KV_OK);
 
@@ -380,7 +367,7 @@ static void a_retry_waits_for_memory_and_then_finds_its_first_try(void **state)
 
 static void a_write_at_a_far_offset_asks_for_the_memory_of_its_result(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	struct msg_request splice = {.level = LEVEL_STRONG,
 				     .update = {.action = UPDATE_SPLICE, .offset = 4 * MEMORY_TRIFLE_SIZE}};
 
@@ -397,7 +384,7 @@ static void a_write_at_a_far_offset_asks_for_the_memory_of_its_result(void **sta
 static void a_write_at_a_far_offset_joins_a_ballot_only_if_there_is_memory(void **state)
 {
 	for (int has_room = 0; has_room <= 1; has_room++) {
-		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		struct cluster *c = settled_cluster();
 		if (!has_room)
 			c->nodes[0].core->config.has_room = has_no_room;
 
@@ -429,7 +416,7 @@ static struct msg_request chained_splice(hlc_t t0, uint32_t index)
 
 static void a_chained_write_that_has_waited_for_memory_keeps_its_place(void **state)
 {
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	hlc_t t0 = clock_of(c, 0) - 1;
 	c->nodes[0].core->config.has_room = has_no_room;
 
@@ -564,25 +551,23 @@ static node_id preempted_node(struct cluster *c, node_id *ret_first)
 
 static void a_preempted_replica_delegates_while_the_key_is_busy(void **state)
 {
-	for (uint32_t level = FEATURE_COMBINE - 1; level <= FEATURE_COMBINE; level++) {
-		struct cluster *c = cluster_at(level);
-		node_id first, node = preempted_node(c, &first);
-		for (uint32_t i = 4; i < 8; i++) {
-			assert_int_equal(call(c, node, OP_ADD, "k", NULL, add_of(clock_of(c, 0), i)), KV_OK);
-			pass(c, PROMISE_AGE_US / 2);
-		}
-		pass(c, PROMISE_AGE_US);
-		assert_int_equal(call(c, node, OP_ADD, "k", NULL, add_of(clock_of(c, 0), 8)), KV_OK);
-		assert_counted(c, 8);
-		assert_int_equal(stats_of(c, node).ops_forwarded, level == FEATURE_COMBINE ? 4 : 0);
-		cluster_free(c);
+	struct cluster *c = settled_cluster();
+	node_id first, node = preempted_node(c, &first);
+	for (uint32_t i = 4; i < 8; i++) {
+		assert_int_equal(call(c, node, OP_ADD, "k", NULL, add_of(clock_of(c, 0), i)), KV_OK);
+		pass(c, PROMISE_AGE_US / 2);
 	}
+	pass(c, PROMISE_AGE_US);
+	assert_int_equal(call(c, node, OP_ADD, "k", NULL, add_of(clock_of(c, 0), 8)), KV_OK);
+	assert_counted(c, 8);
+	assert_int_equal(stats_of(c, node).ops_forwarded, 4);
+	cluster_free(c);
 }
 
 static void a_delegated_write_without_a_response_is_taken_back_and_counts_once(void **state)
 {
 	for (int arrives = 0; arrives <= 1; arrives++) {
-		struct cluster *c = cluster_at(FEATURE_COMBINE);
+		struct cluster *c = settled_cluster();
 		node_id first, node = preempted_node(c, &first);
 		drop(c, ANY, ANY, OP_ADD, arrives ? FOR_REPLIES : FOR_REQUESTS);
 		ask(c, node, OP_ADD, "k", NULL, add_of(clock_of(c, 0), 4));
@@ -598,7 +583,7 @@ static void a_delegated_write_without_a_response_is_taken_back_and_counts_once(v
 static void a_write_that_was_taken_back_is_not_refused_for_memory(void **state)
 {
 	static char large[4 * MEMORY_TRIFLE_SIZE];
-	struct cluster *c = cluster_at(FEATURE_COMBINE);
+	struct cluster *c = settled_cluster();
 	node_id first, node = preempted_node(c, &first);
 	memset(large, 'v', sizeof large - 1);
 
@@ -620,7 +605,6 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(waiting_increments_take_one_write_and_each_is_found_again),
-		cmocka_unit_test(below_the_feature_level_each_write_has_a_ballot),
 		cmocka_unit_test(each_condition_is_judged_on_the_write_before_it),
 		cmocka_unit_test(retries_after_the_coordinator_died_count_once),
 		cmocka_unit_test(one_more_ballot_settles_all_writes_of_a_lost_one),

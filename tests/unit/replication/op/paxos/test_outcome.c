@@ -145,8 +145,6 @@ static void a_blind_write_and_restarts_leave_nothing_to_decide_by(void **state)
 static struct cluster *cluster_that_cuts(void)
 {
 	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_BLIND_CUT;
-	c->features = (1u << FEATURE_BLIND_CUT) - 1;
 	for (node_id i = 0; i < 3; i++)
 		start_node(c, i, &c->map);
 	pass(c, 3 * USEC_PER_SEC);
