@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/command.h"
 
-#include "base/feature.h"
 #include "collection/call.h"
 
 enum { NAME_SIZE_MAX = sizeof "zremrangebyscore" };
@@ -40,16 +39,6 @@ const struct coll_command *coll_command_find(struct slice name)
 		bsearch(lower, coll_commands, coll_command_count, sizeof *coll_commands, compare_name);
 	return found ? found
 		     : bsearch(lower, own_commands, ARRAY_SIZE(own_commands), sizeof *own_commands, compare_name);
-}
-
-const char *coll_level_flaw(uint32_t flags, uint64_t level)
-{
-	if ((flags & COLL_GROUPS) && level < FEATURE_CONSUMER_GROUPS)
-		return FEATURE_REFUSAL("consumer groups and XSETID need", FEATURE_CONSUMER_GROUPS);
-	if ((flags & COLL_BITMAP) && level < FEATURE_BITMAPS)
-		return FEATURE_REFUSAL("bitmaps need", FEATURE_BITMAPS);
-	return (flags & COLL_STREAM) && level < FEATURE_STREAMS ? FEATURE_REFUSAL("streams need", FEATURE_STREAMS)
-								: NULL;
 }
 
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv)

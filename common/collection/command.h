@@ -232,9 +232,6 @@ static inline bool coll_arity_allows(const struct coll_command *command, uint32_
 	return command->arity > 0 ? argc == (uint32_t)command->arity : argc >= (uint32_t)-command->arity;
 }
 
-/** Why a cluster at feature LEVEL takes no write with FLAGS (static storage), or NULL. */
-const char *coll_level_flaw(uint32_t flags, uint64_t level);
-
 /** How many of the arguments are keys. 0 if their number is invalid, which coll_run then reports. */
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv);
 

@@ -141,13 +141,3 @@ bool stream_item_has_state(struct coll_item item)
 {
 	return stream_is_control(item.member) || stream_take_trailer(&item, NULL);
 }
-
-bool stream_has_state(struct slice value)
-{
-	struct coll_item item;
-	for (struct coll_iter it = coll_iter_of(VALUE_STREAM, value); coll_iter_next(&it, &item);) {
-		if (stream_item_has_state(item))
-			return true;
-	}
-	return false;
-}

@@ -64,9 +64,8 @@ bool stream_set_trailer(struct buf *stream, const struct stream_control *counter
 /** False if ITEM, which is not a control item, only keeps the ID of a removed entry. */
 bool stream_has_fields(struct coll_item item);
 
-/** Whether the untrusted ITEM is a control item or has a trailer, and whether the plain VALUE has such an item. They need level 6. */
+/** Whether the untrusted ITEM is a control item or has a trailer. */
 bool stream_item_has_state(struct coll_item item);
-bool stream_has_state(struct slice value);
 
 /** Replaces OUT with the bytes of CONTROL. The item points into OUT. */
 struct coll_item stream_control_encode(const struct stream_control *control, struct buf *out);

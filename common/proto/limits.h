@@ -32,16 +32,12 @@
 #define TTL_MS_MAX    (1ull << 47)                  /* the sum with any clock reading fits */
 
 /* One transaction. */
-#define TXN_KEYS_MAX              10000u /* distinct keys */
-#define TXN_STEPS_MAX             20000u
-#define TXN_SIZE_MAX              (16u << 20) /* bytes of the keys and values of all steps */
-#define TXN_KEYS_SIZE_MAX         (4u << 20)  /* of the keys alone, which travel in the meta part */
-#define TXN_LEVEL_3_KEYS_MAX      100u        /* until the cluster has FEATURE_TXN_LINKS */
-#define TXN_LEVEL_3_STEPS_MAX     1000u
-#define TXN_LEVEL_3_SIZE_MAX      (4u << 20)
-#define TXN_LEVEL_3_KEYS_SIZE_MAX (512u << 10)
-#define TXN_STEPS_PER_SEC         500u       /* the default deadline grows by a second for so many steps */
-#define TXN_BYTES_PER_SEC         (2u << 20) /* and for so many bytes */
+#define TXN_KEYS_MAX      10000u /* distinct keys */
+#define TXN_STEPS_MAX     20000u
+#define TXN_SIZE_MAX      (16u << 20) /* bytes of the keys and values of all steps */
+#define TXN_KEYS_SIZE_MAX (4u << 20)  /* of the keys alone, which travel in the meta part */
+#define TXN_STEPS_PER_SEC 500u        /* the default deadline grows by a second for so many steps */
+#define TXN_BYTES_PER_SEC (2u << 20)  /* and for so many bytes */
 
 /* Cluster shape. */
 #define PARTITIONS_MIN       16u

@@ -8,8 +8,6 @@
 
 #include "proto/msg_types.h"
 
-#define ARCHIVE_LEVEL_TEXT FEATURE_REFUSAL("archives, standbys and the role backup need", FEATURE_ARCHIVE)
-
 /** Numbers never change. */
 enum archive_work {
 	ARCHIVE_INFO = 1,

@@ -3,9 +3,7 @@
 
 /* NOLINTBEGIN(misc-redundant-expression): the messages below repeat the limits */
 _Static_assert(TXN_KEYS_MAX == 10000 && TXN_STEPS_MAX == 20000 && TXN_SIZE_MAX >> 20 == 16 &&
-		       TXN_KEYS_SIZE_MAX >> 20 == 4 && TXN_LEVEL_3_KEYS_MAX == 100 &&
-		       TXN_LEVEL_3_STEPS_MAX == 1000 && TXN_LEVEL_3_SIZE_MAX >> 20 == 4 &&
-		       TXN_LEVEL_3_KEYS_SIZE_MAX >> 10 == 512,
+		       TXN_KEYS_SIZE_MAX >> 20 == 4,
 	       "the messages repeat the limits");
 /* NOLINTEND(misc-redundant-expression) */
 

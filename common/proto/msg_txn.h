@@ -133,24 +133,6 @@ static inline uint32_t txn_extra_ms(const struct msg_txn *txn)
 	return (txn->count / TXN_STEPS_PER_SEC + (uint32_t)(txn_size(txn) / TXN_BYTES_PER_SEC)) * 1000u;
 }
 
-#define TXN_UNTIL_LEVEL_4 " below feature level 4" FEATURE_ADVICE
-
-/** The limit that TXN exceeds below FEATURE_TXN_LINKS, as a sentence in static storage, or NULL. */
-static inline const char *msg_txn_beyond_level_3(const struct msg_txn *txn)
-{
-	size_t keys_size = 0;
-	if (txn->count > TXN_LEVEL_3_KEYS_MAX && txn_count_keys(txn, NULL) > TXN_LEVEL_3_KEYS_MAX)
-		return "a transaction may use at most 100 keys" TXN_UNTIL_LEVEL_4;
-	if (txn->count > TXN_LEVEL_3_STEPS_MAX)
-		return "a transaction may have at most 1000 steps" TXN_UNTIL_LEVEL_4;
-	for (uint32_t i = 0; i < txn->count; i++)
-		keys_size += txn->steps[i].key.size;
-	if (keys_size > TXN_LEVEL_3_KEYS_SIZE_MAX)
-		return "the keys of a transaction's steps may have at most 512 KiB together" TXN_UNTIL_LEVEL_4;
-	return txn_size(txn) > TXN_LEVEL_3_SIZE_MAX ? "a transaction may have at most 4 MiB" TXN_UNTIL_LEVEL_4
-						    : NULL;
-}
-
 /**
  * KV_OK, or KV_INVALID or KV_TOO_LARGE with the reason (static storage) if TXN is malformed or over a limit. msg_check
  * applies it. Whether the fields of an update fit its action is for change_update_flaw to say.
