@@ -6,6 +6,7 @@
 #include <kv/admin.h>
 
 #include "base/clock.h"
+#include "base/utf8.h"
 #include "cli/ctl/context.h"
 
 enum { KEYS_MAX = 50, PATIENCE_MS = 1000 };
@@ -23,14 +24,25 @@ struct completer {
 
 /* ---- Candidates --------------------------------------------------------------------------------------------------- */
 
+/** False if TEXT has bytes that cannot be typed, or that the scripts would take for a separator. */
+static bool is_typable(struct slice text)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		bool is_c1 = text.data[i] == 0xC2 && i + 1 < text.size && text.data[i + 1] < 0xA0;
+		if (text.data[i] < ' ' || text.data[i] == 0x7F || is_c1)
+			return false;
+	}
+	return utf8_is_valid(text) && !slice_equal(text, slice_str(COMPLETE_FILES));
+}
+
 static void add_bytes(struct completer *c, struct slice text, const char *help)
 {
 	struct completions *out = c->out;
 	size_t begun = strlen(c->begun);
 	if (text.size < begun || memcmp(text.data, c->begun, begun) != 0)
 		return;
-	if (memchr(text.data, '\0', text.size) || memchr(text.data, '\n', text.size))
-		return; /* cannot be typed as a word */
+	if (!is_typable(text))
+		return;
 	out->list = xrealloc(out->list, (out->count + 1) * sizeof *out->list);
 	char *copy = xmalloc(text.size + 1);
 	memcpy(copy, text.data, text.size);
@@ -126,8 +138,12 @@ static void scan_keys(struct completer *c, const struct ctl *ctl)
 	struct kv_entry entry;
 	if (kv_scan_open(ctl->client, &options, &scan, NULL) != KV_OK)
 		return;
-	while (c->out->count < KEYS_MAX && clock_mono_us() < end_us && kv_scan_next(scan, &entry, NULL) == KV_OK)
-		add_bytes(c, ctl_bytes(entry.key), "");
+	while (c->out->count < KEYS_MAX && clock_mono_us() < end_us && kv_scan_next(scan, &entry, NULL) == KV_OK) {
+		/* It would be read as a flag, unless the user has begun it, behind "--". */
+		struct slice key = ctl_bytes(entry.key);
+		if (*c->begun || key.data[0] != '-')
+			add_bytes(c, key, "");
+	}
 	kv_scan_close(scan);
 }
 

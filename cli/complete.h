@@ -8,6 +8,9 @@
 
 #include "cli/commands.h"
 
+/** The line by which `kvctl complete` tells a script to offer files. */
+#define COMPLETE_FILES ":files"
+
 struct complete_word {
 	char *text;
 	const char *help; /* static; "" for none */

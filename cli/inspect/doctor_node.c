@@ -8,6 +8,7 @@
 #include "base/types.h"
 #include "cli/cluster/background.h"
 #include "cli/text/text.h"
+#include "cli/text/words.h"
 #include "health/skew.h"
 
 /* What the rules hold for too much. */
@@ -89,6 +90,8 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (n->answers || n->out_of_reach)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		CLEANUP(buf_release) struct buf address = BUF_INIT;
+		words_quote_for_shell(&address, n->peer_address);
 		if (n->reverted && n->normal) {
 			buf_printf(&f->what,
 				   "%s was rejected, because its data directory was reverted to an earlier state",
@@ -96,7 +99,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 			buf_printf(
 				&f->next,
 				"start kvd there with an empty data directory, then run kvctl node replace %s %s; " ADVICE_SET_ASIDE,
-				n->name, n->peer_address);
+				n->name, buf_cstr(&address));
 			continue;
 		}
 		if (n->replaced && n->normal) {
@@ -107,7 +110,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 			buf_printf(
 				&f->next,
 				"check that its disk is mounted, and restart it with its data directory; if that is lost, run kvctl node replace %s %s",
-				n->name, n->peer_address);
+				n->name, buf_cstr(&address));
 			continue;
 		}
 		buf_printf(&f->what, "%s is not responding (%s)", n->name, n->error ? n->error : "no answer");

@@ -9,6 +9,7 @@
 #include "cli/setup/pki.h"
 #include "cli/setup/regions.h"
 #include "cli/setup/site.h"
+#include "cli/text/words.h"
 
 static int fail(const struct ctl *ctl, const struct error *err)
 {
@@ -24,10 +25,19 @@ static enum kv_status add_operands(const struct ctl *ctl, struct host_list *host
 	return status;
 }
 
+/** Prints BEFORE, the path of the file NAME in the cluster's directory as one word of a shell, and AFTER. */
+static void print_path(const struct ctl *ctl, const char *before, const char *name, const char *after)
+{
+	CLEANUP(buf_release) struct buf path = BUF_INIT, word = BUF_INIT;
+	buf_printf(&path, "%s/%s", ctl->operands[0], name);
+	words_quote_for_shell(&word, buf_cstr(&path));
+	printf("%s%s%s", before, buf_cstr(&word), after);
+}
+
 /** Prints the command that installs HOSTS, from the position FIRST on. */
 static void print_deploy(const struct ctl *ctl, const struct host_list *hosts, size_t first)
 {
-	printf("  %s/deploy node", ctl->operands[0]);
+	print_path(ctl, "  ", "deploy", " node");
 	for (size_t i = first; i < hosts->count; i++)
 		printf(" %s", hosts->items[i].address);
 	printf("\n");
@@ -36,7 +46,7 @@ static void print_deploy(const struct ctl *ctl, const struct host_list *hosts, s
 /** The same for the hosts that are the operands. */
 static void print_deploy_operands(const struct ctl *ctl)
 {
-	printf("  %s/deploy node", ctl->operands[0]);
+	print_path(ctl, "  ", "deploy", " node");
 	for (int i = 1; i < ctl->operand_count; i++)
 		printf(" %s", ctl->operands[i]);
 	printf("\n");
@@ -78,12 +88,10 @@ static void print_steps(const struct ctl *ctl, const struct site_plan *plan, boo
 	print_deploy(ctl, plan->hosts, /* first= */ 0);
 	if (!is_current)
 		printf("  kvctl ctx use %s\n", plan->name);
-	printf("  kvctl status\n\n"
-	       "Add continuous backup and monitoring:\n"
-	       "  kvctl shell --stop-on-error <%s/users.kvctl\n"
-	       "  %s/deploy archiver s3://BUCKET/PREFIX HOST...\n"
-	       "  %s/deploy prometheus HOST\n",
-	       dir, dir, dir);
+	printf("  kvctl status\n\nAdd continuous backup and monitoring:\n");
+	print_path(ctl, "  kvctl shell --stop-on-error <", "users.kvctl", "\n");
+	print_path(ctl, "  ", "deploy", " archiver s3://BUCKET/PREFIX HOST...\n");
+	print_path(ctl, "  ", "deploy", " prometheus HOST\n");
 }
 
 static const char *plan_fault(const struct site_plan *plan)
@@ -187,13 +195,14 @@ static int add_nodes(const struct ctl *ctl, struct host_list *hosts)
 	printf("Install the packages on each new host. Then start its node and add it:\n");
 	print_deploy(ctl, hosts, first);
 	for (size_t i = first; i < hosts->count; i++) {
-		CLEANUP(buf_release) struct buf address = BUF_INIT;
+		CLEANUP(buf_release) struct buf address = BUF_INIT, word = BUF_INIT;
 		host_append(hosts->items[i].address, PORT_PEER, &address);
-		printf("  kvctl node add %s\n", buf_cstr(&address));
+		words_quote_for_shell(&word, buf_cstr(&address));
+		printf("  kvctl node add %s\n", buf_cstr(&word));
 	}
 	if (hosts->items[first].region[0])
 		printf("  kvctl region replicas REGION N   # if the region is new\n");
-	printf("  kvctl cluster commit --wait\n  %s/deploy prometheus HOST\n", dir);
+	print_path(ctl, "  kvctl cluster commit --wait\n  ", "deploy", " prometheus HOST\n");
 	return 0;
 }
 

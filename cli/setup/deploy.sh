@@ -259,7 +259,8 @@ send() {
 	[ -d "$2" ] || fail "there is no $2; kvctl setup --add writes the files of a new host"
 	# shellcheck disable=SC2016 # the host expands these
 	remote='d=$(mktemp -d) && cd "$d" && tar -xf - && $([ "$(id -u)" = 0 ] || echo sudo -n)'
-	remote="$remote env WAIT=$WAIT PROMETHEUS_URL='${PROMETHEUS_URL:-}' sh deploy --here $1"
+	url=$(printf %s "${PROMETHEUS_URL:-}" | sed "s/'/'\\\\''/g")
+	remote="$remote env WAIT=$WAIT PROMETHEUS_URL='$url' sh deploy --here $1"
 	# shellcheck disable=SC2016,SC2086 # SSH may have options
 	tar -cf - -C "$site" deploy -C "$2" . | ${SSH:-ssh} "$3" "$remote"'; code=$?; rm -rf "$d"; exit $code' ||
 		fail "$3 failed; fix that and run the command again"

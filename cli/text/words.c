@@ -94,3 +94,25 @@ void words_quote(struct buf *out, const char *word)
 		buf_append_u8(out, (uint8_t)*at);
 	}
 }
+
+bool words_is_plain(const char *word)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:@,+";
+	return *word && !word[strspn(word, plain)];
+}
+
+void words_quote_for_shell(struct buf *out, const char *word)
+{
+	if (words_is_plain(word)) {
+		buf_append_str(out, word);
+		return;
+	}
+	buf_append_u8(out, '\'');
+	for (const char *at = word; *at; at++) {
+		if (*at == '\'' || *at == '\\') /* fish has escapes even between single quotes */
+			buf_printf(out, "'\\%c'", *at);
+		else
+			buf_append_u8(out, (uint8_t)*at);
+	}
+	buf_append_u8(out, '\'');
+}

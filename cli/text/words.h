@@ -25,4 +25,10 @@ void words_release(struct words *words);
 /** Appends WORD so that words_split gives it back. */
 void words_quote(struct buf *out, const char *word);
 
+/** True if no shell gives any byte of WORD a meaning, wherever it stands in a command. */
+bool words_is_plain(const char *word);
+
+/** Appends WORD so that sh, bash, zsh and fish all take it for that one word. For the commands that kvctl advises. */
+void words_quote_for_shell(struct buf *out, const char *word);
+
 #endif

@@ -25,6 +25,7 @@ base_sources = files(
   'rng.c',
   'secret.c', 'status.c',
   'striped.c',
+  'utf8.c',
   'uuid.c',
 )
 base_objects = []

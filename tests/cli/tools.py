@@ -146,10 +146,7 @@ def in_bash(ctl, line):
 complete -p kvctl >/dev/null
 kvctl() {{ "$KVCTL" "$@"; }}
 COMP_LINE=$1 COMP_POINT=${{#1}}
-read -ra COMP_WORDS <<<"${{1//[:=]/ & }}"
-[[ $1 != *' ' ]] || COMP_WORDS+=('')
-COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
-_kvctl kvctl
+_kvctl kvctl "${{1##*[ :=]}}"
 ((${{#COMPREPLY[@]}} == 0)) || printf '%s\\n' "${{COMPREPLY[@]}}"'''
     done = subprocess.run([needs('bash'), '-uc', script, 'bash', line], env={**ctl.environment, 'KVCTL': ctl.kvctl}, cwd=ctl.base,
                           stdout=subprocess.PIPE, check=True, encoding='utf-8')

@@ -81,9 +81,25 @@ static void what_is_quoted_comes_back(void **state)
 	}
 }
 
+static void advice_leaves_a_shell_nothing_to_expand(void **state)
+{
+	static const char *const words[][2] = {{"prod/deploy", "prod/deploy"},
+					       {"", "''"},
+					       {"a=b", "'a=b'"},
+					       {"[::1]:7101", "'[::1]:7101'"},
+					       {"~$(a) b", "'~$(a) b'"},
+					       {"it's\\", "'it'\\''s'\\\\''"}};
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		words_quote_for_shell(&text, words[i][0]);
+		assert_string_equal(buf_cstr(&text), words[i][1]);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(advice_leaves_a_shell_nothing_to_expand),
 		cmocka_unit_test(lines_are_cut_as_a_shell_does),
 		cmocka_unit_test(an_open_quote_is_a_mistake),
 		cmocka_unit_test(a_line_that_is_begun_ends_with_the_word_at_the_cursor),
