@@ -82,6 +82,8 @@ class Node:
     def load(self, prefix: bytes, numbers: range, ttl: str) -> None:
         words = [self.kvctl, 'load', '-', '--format', 'tsv', '--ttl', ttl, '--no-sync', '--inflight', '1024',
                  '--timeout', '60s', '-e', self.kvd.addresses]
+        # With nothing left open, the rows are not kept in a temporary file first.
+        words += '--header no --quotes no --escapes no --ttl-column no --encoding binary'.split()
         with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=sys.stderr) as load:
             assert load.stdin
             for at in range(0, len(numbers), BATCH):

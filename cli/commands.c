@@ -36,7 +36,7 @@
 
 #define TABLE                                                                                                      \
 	FLAG_DELIMITER, FLAG_HEADER, FLAG_QUOTES, FLAG_ESCAPES, FLAG_KEY_COLUMN, FLAG_VALUE_COLUMN,                \
-		FLAG_ROW_AS_JSON, FLAG_SKIP_COMMENTS, FLAG_TTL_COLUMN
+		FLAG_ROW_AS_JSON, FLAG_SKIP_COMMENTS, FLAG_TTL_COLUMN, FLAG_FROM_LINE, FLAG_LOSSY
 
 #define WHICH_PASSWORD                                                                                             \
 	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
@@ -239,10 +239,11 @@ static const struct command table[] = {
 	 "                       code 10 if they differ. It deletes the keys that Redis lacks, so a bucket that has\n"
 	 "                       keys needs --overwrite. Any other load replaces existing keys without that flag\n"
 	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence, type.\n"
-	 "For any other table, choose --key-column, and --value-column or --row-as-json.\n"
-	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
-	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"
-	 "A file in the wrong format is refused before the first write. Otherwise bad lines are reported with their numbers\n"
+	 "For any other table, or for JSON records, choose --key-column, and --value-column or --row-as-json.\n"
+	 "The format comes from --format, else from the file's name, else from its content. gzip is unpacked. Text is UTF-8\n"
+	 "unless a byte order mark or --encoding says otherwise.\n"
+	 "A file that is in the wrong format, can be read in two ways or would lose something is refused before the first\n"
+	 "write, and the message names the flags that decide. Otherwise bad lines are reported with their numbers\n"
 	 "and the rest is loaded. If a key has several rows, the last one wins. The exit code is that of the worst row;\n"
 	 "2 if a line was bad. Each request may take 10s (--timeout).\n",
 	 FLAGS(ASK, FLAG_BUCKET, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_NO_SYNC, FLAG_TTL, FLAG_FORMAT, FLAG_ENCODING,
@@ -257,10 +258,10 @@ static const struct command table[] = {
 	 "point-in-time snapshot.\n"
 	 "It covers all buckets, and rows outside bucket 0 include their bucket. With --bucket it covers only\n"
 	 "that bucket, and rows omit it. Rows include their key's fencing token. TSV can hold neither buckets\n"
-	 "nor tokens; kvctl reports what it leaves out.\n"
+	 "nor tokens. An export that lacks anything exits with 11, unless you pass --lossy.\n"
 	 "--replica exports one node's local data. --raw adds versions and tombstones, as JSON lines only. Two\n"
 	 "replicas that are in sync produce the same lines once sorted.\n",
-	 FLAGS(CONNECT, PAGES, FLAG_PREFIX, FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
+	 FLAGS(CONNECT, PAGES, FLAG_PREFIX, FLAG_FORMAT, FLAG_LOSSY), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
 	{DATA, "saga ls", "[TYPE]", "list unfinished sagas",
 	 "Lists the sagas of kv_saga_start that are running or compensating, and how long each has been at\n"
 	 "its step. A saga is stuck if that time keeps growing: without a WORKER, no process is resuming it\n"

@@ -206,7 +206,8 @@ static int open_backup(void *arg, const char *wanted, json_t *entries)
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
 	struct reader *r = arg;
-	const struct rows_file file = {.fd = r->fd, .format = ROWS_JSONL, .options.reports_damage = true};
+	const struct rows_file file = {
+		.fd = r->fd, .format = ROWS_JSONL, .options = {.encoding = "binary", .is_from_kvd = true}};
 	enum kv_status status = r->rows_open ? KV_OK : rows_reader_open(&r->rows, &file, why);
 	r->rows_open = true;
 	if (status == KV_OK)

@@ -128,7 +128,7 @@
 	PART(ESCAPES, choice, (&args->rows.escapes), "escapes", "whether to decode backslash escapes in a cell", \
 	     .value = "yes|no", .choices = "yes no") \
 	PART(KEY_COLUMN, nonempty, (&args->rows.key_column), "key-column", \
-	     "the column with the key: its name, or its number from 1", .value = "COLUMN", \
+	     "the column or JSON field with the key: its name, or its number from 1", .value = "COLUMN", \
 	     .expected = "expected a name or a number") \
 	PART(VALUE_COLUMN, nonempty, (&args->rows.value_column), "value-column", "the column with the value", \
 	     .value = "COLUMN", .expected = "expected a name or a number") \
@@ -139,6 +139,8 @@
 	PART(TTL_COLUMN, choice, (&args->rows.ttl_column), "ttl-column", \
 	     "whether the third column is a TTL in milliseconds; no ignores it", .value = "yes|no", \
 	     .choices = "yes no") \
+	PART(FROM_LINE, count, (&args->rows.from_line), "from-line", "store no row above line N", .value = "N") \
+	PART(LOSSY, switch, (&args->rows.lossy), "lossy", "leave out what cannot be copied, instead of failing") \
 	FLAG(PREFIX, text, prefix, "prefix", "only keys that begin with PREFIX", .value = "PREFIX", .initial = "") \
 	FLAG(REPLICA, text, replica, "replica", "read only this node's local data", .value = "NODE") \
 	FLAG(RAW, switch, raw, "raw", "include versions, tombstones and expired values") \

@@ -15,6 +15,7 @@
 #include "cli/text/json.h"
 #include "cli/text/rows.h"
 #include "cli/text/text.h"
+#include "collection/json.h"
 
 enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16, KEY_SHOWN = 64 };
 
@@ -29,12 +30,11 @@ struct export_run {
 	int code;       /* of the collections that could not be written */
 	struct cluster_time time;
 	struct bucket_list named;
-	bool names_missed; /* and that was reported */
 	/* What the format cannot hold. */
-	uint64_t keys_left_out, fences_left_out;
+	uint64_t keys_left_out, fences_left_out, counters_left_out;
 	uint32_t buckets[BUCKETS_NAMED_MAX];
 	size_t bucket_count;
-	bool more_buckets;
+	bool more_buckets, names_missed;
 };
 
 /** A named bucket is written by name, because another cluster gives it another number. A database of the Redis port keeps its number. */
@@ -47,9 +47,6 @@ static void set_bucket(struct export_run *x, uint32_t bucket)
 	const struct kv_bucket *named = bucket_list_find(&x->named, x->ctl, bucket);
 	if (named && !redis_bucket_is_database(named->name, bucket))
 		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", named->name);
-	if (x->named.error.status != KV_OK && !x->names_missed)
-		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",
-			x->named.error.message);
 	x->names_missed = x->named.error.status != KV_OK;
 }
 
@@ -125,6 +122,11 @@ static void note_bucket_left_out(struct export_run *x, uint32_t bucket)
 static void write_row(struct export_run *x)
 {
 	buf_clear(&x->line);
+	if (x->format != ROWS_JSONL && x->row.type == VALUE_STREAM) {
+		coll_json_write_counters(&JSONW_INIT(&x->line), NULL, x->row.type, buf_slice(&x->row.value));
+		x->counters_left_out += x->line.size > 0;
+		buf_clear(&x->line);
+	}
 	rows_format_row(x->format, &x->row, &x->line);
 	output_bytes(buf_slice(&x->line));
 }
@@ -191,7 +193,8 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 	x->count++;
 }
 
-static void report_left_out(const struct export_run *x)
+/** Returns the exit code. */
+static int report_left_out(const struct export_run *x)
 {
 	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	for (size_t i = 0; i < x->bucket_count; i++)
@@ -206,6 +209,19 @@ static void report_left_out(const struct export_run *x)
 		ctl_say(x->ctl,
 			"TSV has no column for fencing tokens: left out those of %llu key%s. Use --format jsonl",
 			(unsigned long long)x->fences_left_out, x->fences_left_out > 1 ? "s" : "");
+	if (x->counters_left_out)
+		ctl_say(x->ctl,
+			"only JSON counts the entries that a stream has lost: left that out for %llu stream%s. Use --format jsonl",
+			(unsigned long long)x->counters_left_out, text_plural(x->counters_left_out));
+	if (x->names_missed)
+		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",
+			x->named.error.message);
+
+	bool is_whole = x->keys_left_out + x->fences_left_out + x->counters_left_out == 0 && !x->names_missed;
+	if (is_whole || x->ctl->args.rows.lossy)
+		return 0;
+	ctl_say(x->ctl, "the export is incomplete; --lossy accepts that");
+	return status_exit_code(KV_REFUSED);
 }
 
 static int run_export(struct export_run *x)
@@ -226,8 +242,7 @@ static int run_export(struct export_run *x)
 			progress_update(&progress, x->count, 0, 0);
 	}
 	progress_clear(&progress);
-	report_left_out(x);
-	int code = x->code;
+	int code = ctl_worse(x->code, report_left_out(x));
 	if (status != KV_OK && status != KV_NOT_FOUND) {
 		code = ctl_fail(x->ctl, "not everything was written", &err);
 		if (x->options.level == KV_LEVEL_STRONG && status != KV_DENIED)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/fd.h"
+#include "base/utf8.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
 #include "cli/data/txn_document.h"
@@ -17,10 +18,14 @@ enum { QUOTED_MAX = 200 }; /* bytes of a key or value in a message */
 
 static enum kv_status read_document(struct ctl *ctl, int fd, struct txn_document *document, struct error *err)
 {
+	CLEANUP(spool_release) struct spool spool;
 	CLEANUP(rows_input_release) struct rows_input input = {0};
-	enum kv_status status = rows_input_open(&input, fd, ctl->args.rows.encoding, err);
-	while (status == KV_OK && !input.at_end && rows_input_text(&input).size <= TXN_DOCUMENT_SIZE_MAX)
-		status = rows_input_fill(&input, err);
+	spool_init(&spool, fd);
+	enum kv_status status = spool_rewind(&spool, err); /* one reading is enough */
+	if (status == KV_OK)
+		status = rows_input_open(&input, &spool, ctl->args.rows.encoding, err);
+	if (status == KV_OK)
+		status = rows_input_fill_to(&input, TXN_DOCUMENT_SIZE_MAX + 1, err);
 	if (status == KV_OK && !input.at_end)
 		return error_set(err, KV_TOO_LARGE, "the document is too large; a transaction holds at most %u MiB",
 				 KV_TXN_LARGE_SIZE_MAX >> 20);
@@ -175,7 +180,7 @@ static void append_quoted(struct buf *out, struct slice bytes)
 {
 	buf_append_str(out, "\"");
 	struct slice shown = slice_of(bytes.data, MIN(bytes.size, (size_t)QUOTED_MAX));
-	bool is_text = text_is_utf8(shown);
+	bool is_text = utf8_is_valid(shown);
 	for (size_t i = 0; i < shown.size; i++) {
 		/* U+0080 to U+009F are control characters too. */
 		bool is_control = shown.data[i] == 0xC2 && i + 1 < shown.size && shown.data[i + 1] < 0xA0;

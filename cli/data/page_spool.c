@@ -7,6 +7,7 @@
 
 #include "base/fd.h"
 #include "base/hash.h"
+#include "cli/text/spool.h"
 
 static uint64_t hash_of(const struct coll_ref *ref) { return hash_u64(hash_u64(ref->tree) + ref->number); }
 
@@ -27,37 +28,12 @@ struct spooled_page *page_spool_find(const struct page_spool *spool, const struc
 	return page && page->ref.stamp == ref->stamp ? page : NULL;
 }
 
-static const char *directory(void)
-{
-	const char *given = getenv("TMPDIR");
-	return given && *given ? given : "/var/tmp";
-}
-
-static enum kv_status unwritable(struct error *err)
-{
-	return error_set(
-		err, KV_IO,
-		"cannot write a temporary file in %.80s: %s; set TMPDIR to a directory with room for the collection",
-		directory(), strerror(errno));
-}
-
-static bool open_file(struct page_spool *spool)
-{
-	CLEANUP(buf_release) struct buf path = BUF_INIT;
-	buf_printf(&path, "%s/kvctl-XXXXXX", directory());
-	buf_append_u8(&path, 0);
-	spool->fd = mkostemp((char *)path.data, O_CLOEXEC);
-	if (spool->fd >= 0)
-		unlink((const char *)path.data);
-	return spool->fd >= 0;
-}
-
 enum kv_status page_spool_put(struct page_spool *spool, const struct coll_ref *ref, struct slice bytes,
 			      struct error *err)
 {
 	KV_ASSERT(bytes.size > 0 && bytes.size <= UINT32_MAX / 2);
-	if (spool->end == 0 && !open_file(spool))
-		return unwritable(err);
+	if (spool->end == 0 && (spool->fd = spool_open_file()) < 0)
+		return spool_fail("the collection", err);
 	struct spooled_page *page = find_any(spool, ref);
 	if (!page) {
 		page = xcalloc(1, sizeof *page);
@@ -73,7 +49,7 @@ enum kv_status page_spool_put(struct page_spool *spool, const struct coll_ref *r
 	}
 	return lseek(spool->fd, (off_t)page->offset, SEEK_SET) >= 0 && fd_write_all(spool->fd, bytes)
 		       ? KV_OK
-		       : unwritable(err);
+		       : spool_fail("the collection", err);
 }
 
 void page_spool_read(const struct page_spool *spool, const struct coll_ref *ref, struct buf *out)

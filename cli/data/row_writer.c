@@ -65,9 +65,8 @@ void row_writer_reject(struct row_writer *w, uint64_t line, uint64_t count, cons
 	pthread_mutex_unlock(&w->lock);
 }
 
-void row_writer_notice(void *writer, const char *message)
+void row_writer_notice(struct row_writer *w, const char *message)
 {
-	struct row_writer *w = writer;
 	pthread_mutex_lock(&w->lock);
 	progress_clear(&w->progress);
 	ctl_say(w->ctl, "%s", message);

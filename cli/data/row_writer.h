@@ -54,8 +54,8 @@ void row_writer_progress(struct row_writer *w, uint64_t part, uint64_t whole);
 void row_writer_reject(struct row_writer *w, uint64_t line, uint64_t count, const char *outcome,
 		       const struct error *why);
 
-/** Prints MESSAGE without disturbing the progress bar. Fits rows_notice_fn. */
-void row_writer_notice(void *writer, const char *message);
+/** Prints MESSAGE without disturbing the progress bar. */
+void row_writer_notice(struct row_writer *w, const char *message);
 
 /** True after Ctrl-C, or once a row was not stored. */
 bool row_writer_has_failed(struct row_writer *w);

@@ -16,6 +16,7 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/rows_reader.h"
+#include "cli/text/words.h"
 
 struct load {
 	struct ctl *ctl;
@@ -26,24 +27,50 @@ struct load {
 	uint32_t redis_bucket;
 	json_t *buckets;    /* by name: the number, or flags_to_create if it is missing */
 	uint64_t file_size; /* 0: not known */
+	uint64_t
+		begun_line; /* of the latest row that is no later part of a collection; all rows above it were sent */
 };
+
+/** A chosen column that is not unique would lose all but the last row of each key. */
+static bool needs_unique_keys(const struct args *args) { return rows_are_picked(&args->rows) && !args->rows.lossy; }
+
+static enum kv_status check_unique(void *arg, const struct row *row, uint64_t line, struct error *err)
+{
+	struct load *load = arg;
+	repeats_note(&load->repeats, row, load->ctl->args.bucket, line);
+	if (load->repeats.count == 0)
+		return KV_OK;
+	return error_set(
+		err, KV_REFUSED,
+		"an earlier row has the same key; choose a unique column with --key-column, or keep only the last "
+		"row of each key with --lossy");
+}
 
 /** False, after a message, if the file is refused. */
 static bool open_rows(struct load *load, int fd, const char *name)
 {
 	const struct args *args = &load->ctl->args;
+	const struct rows_reader *reader = &load->reader;
 	struct rows_file file = {.fd = fd,
 				 .name = name,
 				 .format = args->format,
 				 .options = args->rows,
-				 .on_notice = row_writer_notice,
-				 .notice_arg = load->writer};
+				 .check = needs_unique_keys(args) ? check_unique : NULL,
+				 .arg = load};
 	struct error why;
-	if (rows_reader_open(&load->reader, &file, &why) == KV_OK)
-		return true;
-	if (!interrupt_pending())
-		row_writer_reject(load->writer, load->reader.input.row_line,
-				  MAX(load->reader.bad_count, (uint64_t)1), "nothing was stored", &why);
+	enum kv_status status = rows_reader_open(&load->reader, &file, &why);
+	if (status == KV_OK && reader->notice[0])
+		row_writer_notice(load->writer, reader->notice);
+	if (status == KV_OK || interrupt_pending())
+		return status == KV_OK;
+
+	row_writer_reject(load->writer, reader->input.row_line, MAX(reader->bad_count, (uint64_t)1),
+			  "nothing was stored", &why);
+	bool is_doubt = status == KV_REFUSED || status == KV_CORRUPT;
+	bool may_be_tsv = reader->format == ROWS_TSV || reader->format == ROWS_GUESS;
+	if (is_doubt && may_be_tsv && reader->input.may_be_export && !rows_are_picked(&args->rows))
+		row_writer_notice(load->writer,
+				  "if kvctl export wrote this file, load it with " ROWS_TSV_EXPORT_FLAGS);
 	return false;
 }
 
@@ -72,6 +99,9 @@ static enum kv_status find_bucket(struct load *load, struct row *row, struct err
 				    status == KV_OK ? json_integer(number) : flags_to_create(load->ctl, name));
 	}
 	const json_t *number = json_object_get(load->buckets, name);
+	if (!json_is_integer(number) && !words_is_plain(name))
+		return error_set(why, KV_INVALID, "no bucket can have the name \"%s\"; change it in the file",
+				 name);
 	if (!json_is_integer(number))
 		return error_set(why, KV_INVALID,
 				 "there is no bucket \"%s\"; run 'kvctl bucket create %s%s' and load again", name,
@@ -107,7 +137,9 @@ static bool read_rows(struct load *load)
 		uint64_t line = load->reader.input.row_line;
 		if (status == KV_OK)
 			status = find_bucket(load, &row, &why);
-		if (status == KV_OK && !load->redis)
+		if (status == KV_OK && row.part <= 1)
+			load->begun_line = line;
+		if (status == KV_OK && !load->redis && !needs_unique_keys(&load->ctl->args))
 			repeats_note(&load->repeats, &row, load->ctl->args.bucket, line);
 		if (status == KV_OK)
 			row_writer_send(load->writer, &row, line);
@@ -125,9 +157,26 @@ static void init(struct load *load, struct ctl *ctl, const struct kv_options *op
 			      .buckets = json_object()};
 }
 
+static void say_how_to_go_on(struct load *load)
+{
+	struct ctl *ctl = load->ctl;
+	(void)row_writer_drain(load->writer);
+	if (!load->redis && load->begun_line == 0)
+		ctl_say(ctl,
+			"interrupted, and nothing was stored; the input is checked to its end before the first write");
+	else if (load->begun_line > 1 && row_writer_failures(load->writer) == 0)
+		ctl_say(ctl, "interrupted; to go on, load the same input again with --from-line %ju",
+			(uintmax_t)MAX(load->begun_line, ctl->args.rows.from_line));
+	else
+		ctl_say(ctl,
+			"interrupted; to go on, run the same command again, which overwrites the keys that are stored so far");
+}
+
 /** Reports the result, releases LOAD and returns the exit code. */
 static int finish(struct load *load)
 {
+	if (interrupt_pending())
+		say_how_to_go_on(load);
 	int code = row_writer_finish(load->writer);
 	rows_reader_release(&load->reader);
 	repeats_release(&load->repeats);
@@ -142,9 +191,8 @@ static void report_repeats(struct load *load, json_t *summary)
 	json_set_number(summary, "repeated", load->repeats.count);
 
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_append_str(&text, "warning: ");
 	repeats_describe(&load->repeats, &text);
-	if (load->reader.format == ROWS_CSV || load->reader.format == ROWS_TSV)
-		buf_append_str(&text, "; to keep all rows, choose a unique column with --key-column");
 	row_writer_notice(load->writer, buf_cstr(&text));
 }
 
@@ -155,11 +203,12 @@ static int load_file(struct ctl *ctl, int fd, const char *name, const struct kv_
 	init(&load, ctl, options);
 	if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode))
 		load.file_size = (uint64_t)info.st_size;
-	if (open_rows(&load, fd, name))
-		read_rows(&load);
 
 	CLEANUP(json_release) json_t *summary = json_object();
-	report_repeats(&load, summary);
+	if (open_rows(&load, fd, name)) {
+		read_rows(&load);
+		report_repeats(&load, summary);
+	}
 	row_writer_describe(load.writer, summary);
 	return finish(&load);
 }
@@ -195,7 +244,11 @@ static int copy_databases(struct ctl *ctl, struct redis_source *source, json_t *
 	(void)row_writer_drain(load.writer);
 	CLEANUP(json_release) json_t *left = redis_source_say_left(source, ctl, buckets);
 	row_writer_describe(load.writer, left);
-	return finish(&load);
+	int code = finish(&load);
+	if (code != 0 || ctl->args.rows.lossy || !redis_source_is_lossy(source, buckets))
+		return code;
+	ctl_say(ctl, "the copy is incomplete; --lossy accepts that");
+	return status_exit_code(KV_CHECK_FAILED);
 }
 
 static int load_redis(struct ctl *ctl, const struct redis_url *url, bool all, const struct kv_options *options)
@@ -218,8 +271,13 @@ static int load_redis(struct ctl *ctl, const struct redis_url *url, bool all, co
 	CLEANUP(json_release) json_t *databases = NULL;
 	databases =
 		all && source.info.keys > 0 ? json_copy(source.info.databases) : json_pack("{sn}", buf_cstr(&name));
-	return ctl->args.dry_run ? redis_check(ctl, &source, databases)
-				 : copy_databases(ctl, &source, databases, options);
+	if (ctl->args.dry_run)
+		return redis_check(ctl, &source, databases);
+
+	if (ctl->args.rows.lossy || redis_source_foresee_loss(&source, url, databases, &why) == KV_OK)
+		return copy_databases(ctl, &source, databases, options);
+	ctl_say(ctl, "%s", why.message);
+	return status_exit_code(why.status);
 }
 
 static int load_url(struct ctl *ctl, const char *text, const struct kv_options *options)
@@ -255,8 +313,8 @@ static const char *flags_flaw(const struct args *args, bool is_url)
 		return "give either --value-column or --row-as-json";
 	if (rows_are_picked(&args->rows) && args->rows.ttl_column == ROWS_YES)
 		return "with chosen columns, no column is a TTL; use --ttl in place of --ttl-column";
-	if (is_url && (rows_are_picked(&args->rows) || args->rows.skip_comments))
-		return ROWS_TABLES_ONLY_TEXT;
+	if (is_url && (rows_are_picked(&args->rows) || args->rows.skip_comments || args->rows.from_line))
+		return "--key-column, --value-column, --row-as-json, --skip-comments and --from-line apply only to files of rows";
 	if (!args->follow)
 		return args->overwrite ? "--overwrite applies only to --follow; any other load overwrites anyway"
 				       : NULL;

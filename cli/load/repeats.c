@@ -48,7 +48,7 @@ void repeats_note(struct repeats *r, const struct row *row, uint32_t default_buc
 void repeats_describe(const struct repeats *r, struct buf *out)
 {
 	KV_ASSERT(r->count > 0);
-	buf_printf(out, "warning: rows that replace an earlier row with the same key: %s%llu, first \"",
+	buf_printf(out, "rows that replace an earlier row with the same key: %s%llu, first \"",
 		   r->keys == REPEATS_KEYS_MAX ? "at least " : "", (unsigned long long)r->count);
 	text_escape_all(out, buf_slice(&r->first_key));
 	buf_printf(out, "\" in line %llu", (unsigned long long)r->first_line);

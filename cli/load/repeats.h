@@ -23,7 +23,7 @@ struct repeats {
 /** ROW is in LINE, and goes to DEFAULT_BUCKET unless it has one. */
 void repeats_note(struct repeats *r, const struct row *row, uint32_t default_bucket, uint64_t line);
 
-/** Appends a notice. The count is above 0. */
+/** Appends the count and the first such row. The count is above 0. */
 void repeats_describe(const struct repeats *r, struct buf *out);
 
 void repeats_release(struct repeats *r);

@@ -292,8 +292,7 @@ static int report(struct redis_follow *f, const struct redis_sync *all, const st
 						       {"WRITTEN", "written", COLUMN_RIGHT},
 						       {"DELETED", "deleted", COLUMN_RIGHT}};
 	uint64_t different = MAX(all->different + all->extra, late->different + late->extra);
-	bool equal = different == 0 && json_object_size(f->source.skipped) == 0 && f->source.groups == 0 &&
-		     redis_info_expiring_hashes(&f->source.info, f->buckets) == 0;
+	bool equal = different == 0 && (f->ctl->args.rows.lossy || !redis_source_is_lossy(&f->source, f->buckets));
 	json_set_number(row, "keys", all->keys);
 	json_set_number(row, "different", different);
 	json_set_number(row, "written", f->written);
@@ -354,6 +353,8 @@ int redis_follow(struct ctl *ctl, const struct redis_url *url, const struct kv_o
 	struct error why;
 	KV_ASSERT(options->level == KV_LEVEL_STRONG);
 	enum kv_status status = look(&f, &why);
+	if (status == KV_OK && !ctl->args.rows.lossy)
+		status = redis_source_foresee_loss(&f.source, url, f.buckets, &why);
 	if (status == KV_OK) {
 		json_decref(redis_source_say_left(&f.source, ctl, f.buckets));
 		interrupt_defer();

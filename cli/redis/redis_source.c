@@ -50,12 +50,23 @@ static enum kv_status count_keys(struct redis_source *s, struct error *err)
 	return KV_OK;
 }
 
+static enum kv_status ask_about_field_ttls(struct redis_source *s, struct error *err)
+{
+	CLEANUP(redis_reply_release) redisReply *reply = NULL;
+	redis_link_ask(&s->link, "HPTTL key FIELDS 1 field");
+	if (redis_link_receive(&s->link, &reply, err) != KV_OK)
+		return KV_IO;
+	s->hides_field_ttls = !redis_reply_is_error(reply, "ERR unknown command");
+	return KV_OK;
+}
+
 enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url, struct error *err)
 {
 	*source = (struct redis_source){.skipped = json_object()};
 	if (redis_link_open(&source->link, url, err) != KV_OK ||
 	    redis_source_begin(source, url->database, /* keys= */ NULL, err) != KV_OK ||
-	    redis_source_refresh(source, err) != KV_OK)
+	    redis_source_refresh(source, err) != KV_OK ||
+	    (!source->info.known && ask_about_field_ttls(source, err) != KV_OK))
 		return KV_IO;
 	source->evicted_before = source->info.evicted;
 	/* A replica that has keys may be all that is left of its primary. One that is syncing is about to drop them. */
@@ -135,6 +146,7 @@ static enum kv_status measure_values(struct redis_source *s, struct error *err)
 		if (redis_link_expect(&s->link, "TYPE", REDIS_REPLY_STATUS, &type, err) != KV_OK)
 			return KV_IO;
 		s->sizes[i] = value_type_parse(slice_str(type->str), &s->types[i]) ? 0 : ABSENT;
+		s->met_hash |= s->types[i] == VALUE_HASH;
 		if (s->only_absent && s->sizes[i] == 0)
 			s->sizes[i] = NOT_WANTED;
 		if (s->sizes[i] == ABSENT && !s->given && strcmp(type->str, "none") != 0)
@@ -481,6 +493,39 @@ enum kv_status redis_source_read(struct redis_source *source, struct row *row, s
 	return KV_NOT_FOUND;
 }
 
+enum kv_status redis_source_foresee_loss(const struct redis_source *source, const struct redis_url *url,
+					 const json_t *databases, struct error *err)
+{
+	if (redis_info_expiring_hashes(&source->info, databases) > 0)
+		return error_set(
+			err, KV_REFUSED,
+			"nothing was stored: some hashes have fields that expire, which they would not in kvd; "
+			"--lossy copies them without that expiry");
+
+	/* Whoever names a database means only that one. */
+	if (url->names_database || url->is_private)
+		return KV_OK;
+	const char *name;
+	json_t *count;
+	json_object_foreach(source->info.databases, name, count)
+	{
+		if (!json_object_get(databases, name))
+			return error_set(
+				err, KV_REFUSED,
+				"nothing was stored: database %.10s has keys too; copy all with --all-databases, "
+				"or only the first with redis://HOST/0",
+				name);
+	}
+	return KV_OK;
+}
+
+bool redis_source_is_lossy(const struct redis_source *source, const json_t *databases)
+{
+	return json_object_size(source->skipped) > 0 || source->groups > 0 ||
+	       redis_info_expiring_hashes(&source->info, databases) > 0 ||
+	       (source->hides_field_ttls && source->met_hash);
+}
+
 json_t *redis_source_say_left(const struct redis_source *source, const struct ctl *ctl, const json_t *databases)
 {
 	const struct redis_info *info = &source->info;
@@ -495,6 +540,9 @@ json_t *redis_source_say_left(const struct redis_source *source, const struct ct
 	if (expiring > 0)
 		ctl_say(ctl, "hashes whose fields expire in Redis, but not in kvd: %llu",
 			(unsigned long long)expiring);
+	if (source->hides_field_ttls && source->met_hash)
+		ctl_say(ctl,
+			"fields of hashes may expire in Redis, but do not in kvd; allow INFO, which tells whether any do");
 	if (info->is_cluster)
 		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
 	if (info->is_stale)

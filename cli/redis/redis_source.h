@@ -49,6 +49,8 @@ struct redis_source {
 	size_t next, asked;     /* a read and PTTL are in flight for the keys from `next` up to `asked` */
 	uint64_t asked_ms;      /* wall time before they were sent */
 	uint64_t evicted_before;
+	bool hides_field_ttls; /* the server has them, but refuses INFO, which counts them */
+	bool met_hash;
 	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
 	uint32_t part;
 	bool reads_groups; /* it is a stream whose groups follow its entries */
@@ -78,6 +80,13 @@ enum kv_status redis_source_read(struct redis_source *source, struct row *row, s
 
 /** KV_INVALID, with the start of KEY before WHY. */
 enum kv_status redis_source_blame(struct slice key, const char *why, struct error *err);
+
+/** KV_REFUSED if INFO shows that a copy of DATABASES, an object by their numbers, would lack something that URL stands for. */
+enum kv_status redis_source_foresee_loss(const struct redis_source *source, const struct redis_url *url,
+					 const json_t *databases, struct error *err);
+
+/** True if a copy of DATABASES lacks something of the keys that were read, or may lack their expiry. */
+bool redis_source_is_lossy(const struct redis_source *source, const json_t *databases);
 
 /** Says what a copy of DATABASES, an object by their numbers, lacks or may lack. Returns a new object with fields for its summary. */
 json_t *redis_source_say_left(const struct redis_source *source, const struct ctl *ctl, const json_t *databases);

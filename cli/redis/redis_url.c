@@ -95,6 +95,7 @@ enum kv_status redis_url_parse(const char *text, struct redis_url *ret, struct e
 		return error_set(err, KV_INVALID, "expected redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]");
 	ret->port = (uint16_t)port;
 	ret->database = (uint32_t)database;
+	ret->names_database = size > 1;
 	return take_parameters(at + size, ret, err);
 }
 

@@ -14,7 +14,7 @@ struct redis_url {
 	char *host;                /* an IPv6 address is without its brackets */
 	uint16_t port;
 	uint32_t database;
-	bool tls;
+	bool tls, names_database;
 	bool is_private;                      /* `host` is the Unix socket of a server that kvctl has started */
 	char *ca_file, *cert_file, *key_file; /* NULL: none */
 	bool own_login;                       /* REDISCLI_AUTH does not apply */

@@ -39,7 +39,8 @@ bool cells_is_named(struct slice cell, const char *word)
 
 bool cells_is_comment(struct slice line) { return line.size > 0 && line.data[0] == '#'; }
 
-size_t cells_find_escaped_quote(struct slice text)
+/** The position of the first quote in TEXT that a backslash escapes; the size of TEXT if there is none. */
+static size_t find_escaped_quote(struct slice text)
 {
 	for (size_t i = 0; i + 1 < text.size; i++) {
 		if (text.data[i] == '\\' && text.data[++i] == '"')
@@ -60,7 +61,7 @@ struct slice cells_at(const struct rows_record *record, size_t place)
 
 size_t cells_place_of(const struct rows_record *record, const char *name)
 {
-	for (size_t place = 1; place <= MIN(record->filled, (size_t)ROWS_COLUMNS_MAX); place++) {
+	for (size_t place = 1; place <= cells_filled(record); place++) {
 		if (cells_is_named(cells_at(record, place), name))
 			return place;
 	}
@@ -126,138 +127,58 @@ static bool feed_escaped_quote(struct csv_parser *parser, bool open, struct rows
 	return good;
 }
 
-/** One way to read a record, a line at a time. */
-struct reading {
-	struct csv_parser parser;
-	struct rows_record *record;
-	bool escapes_quotes; /* \" is a quote in the cell, and not a backslash at its end */
-	bool is_open;        /* a quoted cell goes on after the last line */
-	enum { READING_ON, READING_WHOLE, READING_FAILED } state;
-};
-
-static void reading_init(struct reading *r, const struct rows_table *table, struct rows_record *record,
-			 bool escapes_quotes)
+/** Parses LINE, whose escapes stay in the cells. *OPEN: a quoted cell goes on, before the line and after it. */
+static bool feed_line(struct rows_table *table, struct csv_parser *parser, struct slice line, bool *open)
 {
-	*r = (struct reading){.record = record, .escapes_quotes = escapes_quotes};
-	csv_init(&r->parser, CSV_OPTIONS);
-	csv_set_delim(&r->parser, table->delimiter);
-	csv_set_space_func(&r->parser, table->padded ? is_blank : is_nothing);
-	csv_set_term_func(&r->parser, is_nothing);
-	csv_set_blk_size(&r->parser, CELL_GROWTH);
-	clear_cells(record);
-}
-
-static void reading_release(struct reading *r) { csv_free(&r->parser); }
-
-/** Parses LINE, whose escapes stay in the cells. */
-static bool feed_line(struct reading *r, struct slice line)
-{
+	struct rows_record *record = &table->record;
 	for (;;) {
-		size_t size = r->escapes_quotes ? cells_find_escaped_quote(line) : line.size;
+		size_t size = table->options.escapes == ROWS_YES ? find_escaped_quote(line) : line.size;
 		struct slice part = slice_of(line.data, size);
-		r->is_open ^= cells_count_byte(part, '"') % 2 != 0;
+		*open ^= cells_count_byte(part, '"') % 2 != 0;
 		if (size == line.size)
-			return feed(&r->parser, r->is_open ? part : cells_without_return(part), r->record);
+			return feed(parser, *open ? part : cells_without_return(part), record);
 
-		if (!feed(&r->parser, part, r->record) || !feed_escaped_quote(&r->parser, r->is_open, r->record))
+		if (!feed(parser, part, record) || !feed_escaped_quote(parser, *open, record))
 			return false;
 		line = slice_of(line.data + size + 1, line.size - size - 1);
 	}
 }
 
-static void reading_take(struct reading *r, struct slice line, uint8_t newline)
-{
-	if (r->state != READING_ON)
-		return;
-
-	if (!feed_line(r, line))
-		r->state = READING_FAILED;
-	else if (r->is_open)
-		r->state = feed(&r->parser, slice_of(&newline, 1), r->record) ? READING_ON : READING_FAILED;
-	else
-		r->state = csv_fini(&r->parser, on_cell, NULL, r->record) == 0 ? READING_WHOLE : READING_FAILED;
-}
-
-/** Some cell of RECORD ends with a backslash that escapes nothing. True if such a cell is to be stored. */
-static bool stores_open_escape(const struct rows_table *table, const struct rows_record *record)
-{
-	if (table->options.row_as_json)
-		return true;
-
-	for (size_t column = 0; column < ROWS_COLUMN_COUNT; column++) {
-		struct slice cell = cells_at(record, table->places[column]);
-		size_t count = 0;
-		while (count < cell.size && cell.data[cell.size - 1 - count] == '\\')
-			count++;
-		if (count % 2 != 0)
-			return true;
-	}
-	return false;
-}
-
-static void record_release(struct rows_record *record) { buf_release(&record->bytes); }
-
-static void copy_cells(struct rows_record *to, const struct rows_record *from)
-{
-	clear_cells(to);
-	for (size_t place = 1; place <= MIN(from->count, (size_t)ROWS_COLUMNS_MAX); place++)
-		add_cell(to, cells_at(from, place));
-	to->count = from->count;
-	to->filled = from->filled;
-}
-
-/**
- * Parses the record that begins with LINE, and takes further lines while a quote is open.
- *
- * With --escapes yes, \" is a quote. But a column that is not stored may hold "C:\tmp\", so a plain reading runs beside that one.
- */
+/** Parses the record that begins with LINE, and takes further lines while a quote is open, if the table is known to have quotes. */
 static enum kv_status parse_quoted(struct rows_table *table, struct rows_input *input, struct slice line,
 				   struct error *err)
 {
-	CLEANUP(record_release) struct rows_record plain_record;
-	plain_record.bytes = BUF_INIT; /* the rest is large, and reading_init clears what matters */
-	CLEANUP(reading_release) struct reading usual;
-	CLEANUP(reading_release) struct reading plain;
-	reading_init(&usual, table, &table->record, /* escapes_quotes= */ table->options.escapes == ROWS_YES);
-	reading_init(&plain, table, &plain_record, /* escapes_quotes= */ false);
-	if (!usual.escapes_quotes)
-		plain.state = READING_FAILED;
+	CLEANUP(csv_free) struct csv_parser parser;
+	csv_init(&parser, CSV_OPTIONS);
+	csv_set_delim(&parser, table->delimiter);
+	csv_set_space_func(&parser, table->padded ? is_blank : is_nothing);
+	csv_set_term_func(&parser, is_nothing);
+	csv_set_blk_size(&parser, CELL_GROWTH);
+	clear_cells(&table->record);
 
-	bool looks_escaped = false;
+	const char *advice = "write \"\" for a quote inside a quoted cell, or keep all quotes with --quotes no";
+	bool open = false;
 	for (size_t size = 0; size <= ROWS_LINE_SIZE_MAX; size += line.size + 1) {
-		looks_escaped |= table->options.escapes == ROWS_AUTO && cells_find_escaped_quote(line) < line.size;
-		reading_take(&usual, line, input->newline);
-		if (usual.state == READING_WHOLE)
-			return KV_OK;
-
-		reading_take(&plain, line, input->newline);
-		if (plain.state == READING_WHOLE && !stores_open_escape(table, &plain_record)) {
-			if (usual.state == READING_ON)
-				rows_notice(
-					input, NOTICE_ESCAPES,
-					"line %llu: a cell that is not stored is taken to end at \\\", although that may be an escaped quote",
-					(unsigned long long)input->row_line);
-			copy_cells(&table->record, &plain_record);
-			return KV_OK;
-		}
+		if (table->options.escapes == ROWS_AUTO && find_escaped_quote(line) < line.size)
+			advice = "--escapes yes reads \\\" as a quote, as Cassandra writes it";
+		bool is_good = feed_line(table, &parser, line, &open) &&
+			       (open ? feed(&parser, slice_of(&input->newline, 1), &table->record)
+				     : csv_fini(&parser, on_cell, NULL, &table->record) == 0);
 
 		/* After a record of several lines has gone wrong, nobody can tell where the next one begins. */
-		if (usual.state != READING_ON && plain.state != READING_ON)
-			return error_set(
-				err, size == 0 ? KV_INVALID : KV_CORRUPT, "a quote is misplaced or not closed; %s",
-				looks_escaped
-					? CELLS_ESCAPES_ADVICE
-					: "write \"\" for a quote inside a quoted cell, or keep all quotes with --quotes no");
+		if (!is_good)
+			return error_set(err, size == 0 ? KV_INVALID : KV_CORRUPT,
+					 "a quote is misplaced or not closed; %s", advice);
+		if (!open || table->options.quotes == ROWS_AUTO)
+			return KV_OK;
 
 		enum kv_status status = rows_input_line(input, &line, err);
-		input->ends_early = status == KV_NOT_FOUND;
-		if (input->ends_early)
+		if (status == KV_NOT_FOUND)
 			break;
 		if (status != KV_OK)
 			return status;
 	}
-	return error_set(err, KV_CORRUPT, "a quote is not closed; %s",
-			 looks_escaped ? CELLS_ESCAPES_ADVICE : "close it, or keep all quotes with --quotes no");
+	return error_set(err, KV_CORRUPT, "a quote is not closed; %s", advice);
 }
 
 /** What is to be cut into cells of a LINE that begins with #. */
@@ -288,8 +209,26 @@ enum kv_status cells_read(struct rows_table *table, struct rows_input *input, st
 		if (record->is_comment)
 			line = text_of_comment(table, line);
 		split(table, cells_without_return(line));
-		if (record->quoted && table->quotes && (status = parse_quoted(table, input, line, err)) != KV_OK)
+		if (!record->quoted || table->options.quotes == ROWS_NO)
+			continue;
+
+		status = parse_quoted(table, input, line, err);
+		if (status == KV_INVALID &&
+		    table->options.quotes == ROWS_AUTO) { /* so its quotes can only be data */
+			split(table, cells_without_return(line));
+			record->quoted = false;
+		} else if (status != KV_OK || table->options.quotes == ROWS_AUTO) {
 			return status;
+		}
 	} while (record->filled == 0 || (record->count == 1 && cells_trim(cells_at(record, 1)).size == 0));
 	return KV_OK;
+}
+
+bool cells_next(struct rows_table *table, struct rows_input *sample, uint64_t after)
+{
+	enum kv_status status;
+	do
+		status = cells_read(table, sample, NULL);
+	while (status == KV_INVALID || (status == KV_OK && sample->row_line <= after));
+	return status == KV_OK;
 }

@@ -4,6 +4,7 @@
 #include "base/base64.h"
 #include "base/buf.h"
 #include "base/jsonw.h"
+#include "base/utf8.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
@@ -28,7 +29,7 @@ void json_set(json_t *object, const char *name, json_t *value)
 
 void json_set_bytes(json_t *object, const char *name, struct slice bytes)
 {
-	if (text_is_utf8(bytes)) {
+	if (utf8_is_valid(bytes)) {
 		json_set(object, name,
 			 json_stringn_nocheck(bytes.data ? (const char *)bytes.data : "", bytes.size));
 		return;

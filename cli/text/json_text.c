@@ -16,9 +16,21 @@ struct slice json_text_trim(struct slice text)
 	return after(text, at);
 }
 
+/** From AT in a string to its next quote, or else its last byte; or to the backslash that escapes that one. */
+static size_t skip_plain(struct slice text, size_t at)
+{
+	const uint8_t *quote = memchr(text.data + at, '"', text.size - at);
+	size_t end = quote ? (size_t)(quote - text.data) : text.size - 1, backslashes = 0;
+	while (end - backslashes > at && text.data[end - backslashes - 1] == '\\')
+		backslashes++;
+	return end - backslashes % 2;
+}
+
 bool json_text_scan(struct json_text_scan *scan, struct slice text)
 {
 	while (scan->size < text.size) {
+		if (scan->in_string && !scan->escaped)
+			scan->size = skip_plain(text, scan->size);
 		uint8_t c = text.data[scan->size];
 		bool closes = c == '}' || c == ']';
 		if (!scan->in_string && scan->depth == 0 && (closes || c == ',' || is_space(c)))

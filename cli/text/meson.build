@@ -15,6 +15,7 @@ cli_sources += files(
   'rows_profile.c',
   'rows_reader.c',
   'rows_table.c',
+  'spool.c',
   'terminal.c',
   'text.c',
   'timestamp.c',

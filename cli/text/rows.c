@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "base/decimal.h"
+#include "base/utf8.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/numeral.h"
@@ -188,7 +189,7 @@ bool rows_needs_guard(struct slice cell)
 static bool format_cell(struct slice bytes, struct buf *out)
 {
 	CLEANUP(buf_release) struct buf encoded = BUF_INIT, cell = BUF_INIT;
-	bool is_binary = !text_is_utf8(bytes) || (bytes.size > 0 && memchr(bytes.data, 0, bytes.size));
+	bool is_binary = !utf8_is_valid(bytes) || (bytes.size > 0 && memchr(bytes.data, 0, bytes.size));
 	if (is_binary) {
 		base64_encode(&encoded, bytes);
 		bytes = buf_slice(&encoded);

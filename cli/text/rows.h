@@ -83,12 +83,15 @@ bool rows_needs_guard(struct slice cell);
 /** Appends what precedes the first row of a file: the header line of CSV, nothing for the other formats. */
 void rows_format_header(enum rows_format format, struct buf *out);
 
-/** Appends the row and a newline. Only ROWS_JSONL takes a tombstone. ROWS_TSV drops the bucket and the fencing token. */
+/**
+ * Appends the row and a newline. Only ROWS_JSONL takes a tombstone, and the counters of a stream without groups. ROWS_TSV drops the
+ * bucket and the fencing token.
+ */
 void rows_format_row(enum rows_format format, const struct row *row, struct buf *out);
 
 enum rows_choice { ROWS_AUTO, ROWS_YES, ROWS_NO };
 
-/** What the user has decided about a file. Zeroed, everything is inferred from the file. */
+/** What the user has decided about a file. Where ROWS_AUTO or NULL leaves two readings, the file is refused. */
 struct rows_options {
 	const char *encoding;                  /* a name that iconv knows, or "binary"; borrowed */
 	char delimiter;                        /* of CSV */
@@ -99,11 +102,14 @@ struct rows_options {
 	const char *key_column, *value_column; /* a name, or a number from 1; borrowed; NULL: not chosen */
 	bool row_as_json;                      /* the value is an object of all cells */
 	bool skip_comments;                    /* lines that begin with # */
-	bool reports_damage; /* kvd wrote the file for a restore, so a row may have "damage" and "piece" */
+	bool lossy;                            /* what kvd cannot store is left out */
+	bool is_from_kvd;   /* for a restore: it needs no dry run, and a row may have "damage" and "piece" */
+	uint64_t from_line; /* no row that begins above it is returned */
 };
 
-#define ROWS_TABLES_ONLY_TEXT                                                                                      \
-	"--key-column, --value-column, --row-as-json and --skip-comments apply only to TSV and CSV"
+/** With these, `load` reads any TSV export as it was meant. */
+#define ROWS_TSV_EXPORT_FLAGS                                                                                      \
+	"--format tsv --header no --quotes no --escapes yes --ttl-column yes --encoding binary"
 
 /** True if the user says what the columns of a table mean. Names such as "type" and "bucket" then mean nothing. */
 static inline bool rows_are_picked(const struct rows_options *o)

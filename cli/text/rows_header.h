@@ -2,9 +2,8 @@
 /**
  * Finds the header of a table (cli/text/rows_table.h), and the columns of key and value.
  *
- * The header is usually the first row with two cells. Published tables also have notes above it, or put it behind a #. Such a header
- * is looked for only if the usual one cannot be what the user means, since everything above a header is skipped. If what would be skipped
- * looks like data (rows_profile.h), the file is refused.
+ * The header is the first row with the names that the user has chosen, or else with "key" and "value". If the user only says that there
+ * is one, it is the first row with two cells. A table is refused if rows above its header may be data, or if a row of data may be a header.
  */
 #ifndef KV_CLI_TEXT_ROWS_HEADER_H
 #define KV_CLI_TEXT_ROWS_HEADER_H
@@ -15,7 +14,7 @@
 
 /**
  * Sets the header, the places and the width of TABLE, whose delimiter and quotes are set. It takes nothing from INPUT.
- * KV_INVALID: a column is missing, or it or the header is ambiguous.
+ * Errors as for rows_table_init.
  */
 enum kv_status rows_header_read(struct rows_table *table, struct rows_input *input, struct error *err);
 

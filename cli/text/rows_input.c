@@ -2,16 +2,10 @@
 #include "cli/text/rows_input.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <strings.h>
-#include <unistd.h>
 #include <zlib.h>
 
-#include "base/clock.h"
-
-enum { READ_SIZE = 64 << 10, GZIP_ONLY = 16, UNITS_EXAMINED = 4096 };
+enum { READ_SIZE = 64 << 10, GZIP_ONLY = 16, TAR_MAGIC_AT = 257 };
 
 static bool begins_with(struct slice text, const char *bytes, size_t size)
 {
@@ -28,31 +22,15 @@ struct slice rows_without_bom(struct slice text)
 	return begins_with(text, "\xEF\xBB\xBF", 3) ? slice_of(text.data + 3, text.size - 3) : text;
 }
 
-void rows_notice(struct rows_input *input, enum rows_notice kind, const char *format, ...)
-{
-	if (!input->on_notice || (input->notices_given & 1u << kind))
-		return;
-	input->notices_given |= 1u << kind;
-	char message[320];
-	va_list arguments;
-	va_start(arguments, format);
-	vsnprintf(message, sizeof message, format, arguments);
-	va_end(arguments);
-	input->on_notice(input->notice_arg, message);
-}
-
 /* ---- From the file to bytes --------------------------------------------------------------------------------------- */
 
 static enum kv_status read_file(struct rows_input *input, struct buf *out, struct error *err)
 {
-	buf_reserve(out, READ_SIZE);
-	ssize_t got = read(input->fd, out->data + out->size, READ_SIZE);
-	if (got < 0)
-		return error_set(err, KV_IO, "cannot read: %s", strerror(errno));
-	out->size += (size_t)got;
-	input->size += (size_t)got;
-	input->file_ended = got == 0;
-	return KV_OK;
+	size_t before = out->size;
+	enum kv_status status = spool_read(input->spool, READ_SIZE, out, err);
+	input->size += out->size - before;
+	input->file_ended = out->size == before;
+	return status;
 }
 
 /** A gzip file is a series of members, possibly followed by zero padding. */
@@ -98,19 +76,21 @@ static enum kv_status read_bytes(struct rows_input *input, struct buf *out, stru
 	return status;
 }
 
-/** Reads the first bytes into `encoded`, or hands them to zlib if they begin a gzip header. */
-static enum kv_status detect_gzip(struct rows_input *input, struct error *err)
+/** Reads enough into `encoded` for the marks with which files begin. */
+static enum kv_status read_first_bytes(struct rows_input *input, struct error *err)
 {
 	struct buf *first = &input->encoded;
-	while (first->size < 4 && !input->bytes_ended && !contains(buf_slice(first), '\n')) {
-		enum kv_status status = read_bytes(input, first, err);
-		if (status != KV_OK)
-			return status;
-	}
-	if (first->size < 4 || !begins_with(buf_slice(first), "\x1F\x8B\x08", 3) || first->data[3] >= 0x20)
-		return KV_OK;
+	enum kv_status status = KV_OK;
+	while (status == KV_OK && first->size < ROWS_DUMP_MAGIC_SIZE && !input->bytes_ended &&
+	       !contains(buf_slice(first), '\n'))
+		status = read_bytes(input, first, err);
+	if (status != KV_OK || input->gzip || first->size < 4 ||
+	    !begins_with(buf_slice(first), "\x1F\x8B\x08", 3) || first->data[3] >= 0x20)
+		return status;
+
 	input->packed = *first;
 	*first = BUF_INIT;
+	input->bytes_ended = false;
 	input->gzip = xcalloc(1, sizeof *input->gzip);
 	input->gzip->next_in = input->packed.data;
 	input->gzip->avail_in = (uInt)input->packed.size;
@@ -119,64 +99,56 @@ static enum kv_status detect_gzip(struct rows_input *input, struct error *err)
 	return KV_OK;
 }
 
-/** Fills the sample. A slow pipe ends it early, so that its rows are loaded as they come. */
-static enum kv_status read_sample(struct rows_input *input, struct error *err)
+bool rows_is_redis_dump(struct slice bytes)
 {
-	struct buf *sample = &input->encoded;
-	usec_t deadline_us = 0;
-	size_t searched = 0;
-	bool has_text = false;
-	while (sample->size < ROWS_SAMPLE_SIZE && !input->bytes_ended) {
-		for (; !deadline_us && searched < sample->size; searched++) {
-			if (has_text && sample->data[searched] == '\n')
-				deadline_us = clock_mono_us() + ROWS_SAMPLE_WAIT_MS * USEC_PER_MSEC;
-			has_text |= sample->data[searched] > ' ';
-		}
-		if (deadline_us) {
-			struct pollfd file = {.fd = input->fd, .events = POLLIN};
-			usec_t now_us = clock_mono_us();
-			if (poll(&file, 1, (int)((deadline_us - MIN(now_us, deadline_us)) / USEC_PER_MSEC)) <= 0)
-				break;
-		}
-		enum kv_status status = read_bytes(input, sample, err);
-		if (status != KV_OK)
-			return status;
+	/* An opcode follows the version, and no text has such a byte. */
+	return bytes.size >= ROWS_DUMP_MAGIC_SIZE && bytes.data[ROWS_DUMP_MAGIC_SIZE - 1] >= 0xf5 &&
+	       (begins_with(bytes, "REDIS0", 6) || begins_with(bytes, "VALKEY", 6));
+}
+
+static const char *advice_for(struct slice bytes)
+{
+	static const struct {
+		const char *magic, *advice;
+	} kinds[] = {
+		{"PK\x03\x04", "a ZIP archive or a workbook; unpack it, or save the sheet as CSV"},
+		{"\xD0\xCF\x11\xE0", "an Excel workbook; save the sheet as CSV"},
+		{"\x28\xB5\x2F\xFD", "compressed with zstd; pipe it through zstdcat into kvctl load -"},
+		{"\3757zXZ", "compressed with xz; pipe it through xzcat into kvctl load -"},
+		{"BZh9", "compressed with bzip2; pipe it through bzcat into kvctl load -"},
+		{"\x1F\x8B\x08", "compressed twice; pipe it through zcat into kvctl load -"},
+		{"%PDF-", "a PDF document; load takes JSON, TSV and CSV"},
+		{"PAR1", "a Parquet file; convert it to CSV or JSON"},
+		{"SQLite format 3", "an SQLite database; export its rows as CSV or JSON"},
+		{"<?xml", "XML; load takes JSON, TSV and CSV"},
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+		if (begins_with(bytes, kinds[i].magic, strlen(kinds[i].magic)))
+			return kinds[i].advice;
 	}
-	return KV_OK;
+	if (bytes.size > TAR_MAGIC_AT + 5 && memcmp(bytes.data + TAR_MAGIC_AT, "ustar", 5) == 0)
+		return "a tar archive; unpack it first";
+	return NULL;
 }
 
 /* ---- From bytes to text ------------------------------------------------------------------------------------------- */
 
-/**
- * True if BYTES are rows in UTF-16 with the low byte of each unit at offset LOW. A TSV export may begin with any bytes, so a
- * byte order mark is not enough: a separator must occur as a whole unit. Without a mark, most units must be ASCII and no tab
- * or newline may occur as half a unit.
- */
-static bool is_utf16(struct slice bytes, size_t low, bool marked)
+/** The encoding that a byte order mark at the start of BYTES names, or else OTHERWISE. */
+static const char *marked_encoding(struct slice bytes, const char *otherwise)
 {
-	size_t count = MIN(bytes.size / 2, (size_t)UNITS_EXAMINED), narrow = 0;
-	bool separated = false, stray = false;
-	for (size_t i = 0; i < count; i++) {
-		uint8_t small = bytes.data[2 * i + low], large = bytes.data[2 * i + 1 - low];
-		if (small == 0 && large == 0)
-			return false;
-		narrow += large == 0;
-		separated |= large == 0 && strchr("\t\n,;{[", small);
-		stray |= large == '\t' || large == '\n' || (large != 0 && (small == '\t' || small == '\n'));
+	static const struct {
+		const char *mark, *encoding;
+		size_t size;
+	} marks[] = {{"\xEF\xBB\xBF", "UTF-8", 3},
+		     {"\xFF\xFE\0\0", "UTF-32LE", 4},
+		     {"\0\0\xFE\xFF", "UTF-32BE", 4},
+		     {"\xFF\xFE", "UTF-16LE", 2},
+		     {"\xFE\xFF", "UTF-16BE", 2}};
+	for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
+		if (begins_with(bytes, marks[i].mark, marks[i].size))
+			return marks[i].encoding;
 	}
-	return separated && (marked || (!stray && 2 * narrow > count));
-}
-
-/** The encoding that BYTES show; NULL for UTF-8 and for bytes that show none. */
-static const char *detect_encoding(struct slice bytes)
-{
-	if (begins_with(bytes, "\xFF\xFE\0\0", 4) && bytes.size >= 8 && memcmp(bytes.data + 6, "\0\0", 2) == 0)
-		return "UTF-32LE";
-	if (begins_with(bytes, "\0\0\xFE\xFF\0\0", 6))
-		return "UTF-32BE";
-	if (is_utf16(bytes, 0, begins_with(bytes, "\xFF\xFE", 2)))
-		return "UTF-16LE";
-	return is_utf16(bytes, 1, begins_with(bytes, "\xFE\xFF", 2)) ? "UTF-16BE" : NULL;
+	return otherwise;
 }
 
 static uint64_t count_newlines(const struct rows_input *input, struct slice text)
@@ -205,7 +177,7 @@ static int convert_some(struct rows_input *input, char **from, size_t *left)
 static enum kv_status convert(struct rows_input *input, struct error *err)
 {
 	char *from = (char *)input->encoded.data;
-	size_t left = input->encoded.size;
+	size_t left = input->encoded.size, before = input->text.size;
 	int failure = 0;
 	while (left > 0 && (failure == 0 || failure == E2BIG))
 		failure = convert_some(input, &from, &left);
@@ -213,85 +185,82 @@ static enum kv_status convert(struct rows_input *input, struct error *err)
 	/* Some converters hold a character back, because a combining mark may follow it. */
 	if (left == 0)
 		failure = input->bytes_ended ? convert_some(input, NULL, NULL) : 0;
-	if (failure == 0 || (failure == EINVAL && !input->bytes_ended))
+
+	/* ASCII in UTF-16 is valid UTF-8 as well. */
+	const uint8_t *zero = NULL;
+	if (!input->encoding && input->text.size > before)
+		zero = memchr(input->text.data + before, 0, input->text.size - before);
+	if (zero)
+		input->text.size = (size_t)(zero - input->text.data);
+	else if (failure == 0 || (failure == EINVAL && !input->bytes_ended))
 		return KV_OK;
+
 	input->row_line = input->line + count_newlines(input, rows_input_text(input));
-	return error_set(err, KV_CORRUPT, "the text is not valid %s; name the file's encoding with --encoding",
-			 input->encoding);
+	if (input->encoding)
+		return error_set(err, KV_CORRUPT,
+				 "the text is not valid %.40s; name the file's encoding with --encoding",
+				 input->encoding);
+	return error_set(
+		err, KV_CORRUPT,
+		"the file %s; name its encoding, like --encoding %s, or keep the bytes as they are with --encoding binary",
+		zero ? "has zero bytes" : "is not UTF-8", zero ? "utf-16le" : "windows-1252");
 }
 
 static enum kv_status start_converting(struct rows_input *input, const char *encoding, struct error *err)
 {
-	input->converter = iconv_open("UTF-8", encoding);
-	if ((intptr_t)input->converter == -1)
+	input->encoding = marked_encoding(buf_slice(&input->encoded), encoding);
+	iconv_t converter = iconv_open("UTF-8", input->encoding ? input->encoding : "UTF-8");
+	if ((intptr_t)converter == -1)
 		return error_set(
 			err, KV_INVALID,
-			"--encoding %.40s is unknown; write a name that iconv -l lists, like windows-1252, or binary",
-			encoding);
-	input->converts = true;
-	snprintf(input->encoding, sizeof input->encoding, "%s", encoding);
+			"--encoding names no encoding; write a name that iconv -l lists, like windows-1252, or binary");
+	input->converter = converter;
 	return convert(input, err);
 }
 
-bool rows_is_redis_dump(struct slice bytes)
+/** True if TEXT has a whole line with something in it. */
+static bool has_line(struct slice text)
 {
-	/* An opcode follows the version, and no text has such a byte. */
-	return bytes.size >= ROWS_DUMP_MAGIC_SIZE && bytes.data[ROWS_DUMP_MAGIC_SIZE - 1] >= 0xf5 &&
-	       (begins_with(bytes, "REDIS0", 6) || begins_with(bytes, "VALKEY", 6));
+	size_t at = 0;
+	while (at < text.size && text.data[at] <= ' ')
+		at++;
+	return at < text.size && memchr(text.data + at, '\n', text.size - at);
 }
 
-enum kv_status rows_input_open(struct rows_input *input, int fd, const char *encoding, struct error *err)
+enum kv_status rows_input_open(struct rows_input *input, struct spool *spool, const char *encoding,
+			       struct error *err)
 {
-	KV_ASSERT(input->line == 0);
-	input->fd = fd;
-	input->line = 1;
-	input->newline = '\n';
-	input->is_binary = encoding && strcasecmp(encoding, "binary") == 0;
-	enum kv_status status = detect_gzip(input, err);
-	if (status == KV_OK)
-		status = read_sample(input, err);
+	*input = (struct rows_input){.spool = spool, .line = 1, .newline = '\n'};
+	enum kv_status status = read_first_bytes(input, err);
+	if (status == KV_OK && input->gzip)
+		status = read_first_bytes(input, err);
 	if (status != KV_OK)
 		return status;
+
 	struct slice bytes = buf_slice(&input->encoded);
 	if (rows_is_redis_dump(bytes))
 		return error_set(err, KV_INVALID,
 				 "this is a Redis dump, which can be read only from a plain file; %s it first",
 				 input->gzip ? "unpack" : "save");
-	if (input->is_binary || rows_without_bom(bytes).size < bytes.size)
-		encoding = NULL;
-	else if (!encoding)
-		encoding = detect_encoding(bytes);
-	if (encoding) {
-		status = start_converting(input, encoding, err);
-	} else {
+	input->advice = advice_for(bytes);
+	input->may_be_export = contains(bytes, '\t') && !contains(bytes, '\r');
+	if (encoding && strcasecmp(encoding, "binary") == 0) {
 		input->text = input->encoded;
 		input->encoded = BUF_INIT;
+	} else {
+		status = start_converting(input, encoding, err);
 	}
+
 	input->at_end = input->bytes_ended;
+	while (status == KV_OK && !input->at_end && input->text.size < ROWS_SAMPLE_SIZE &&
+	       !has_line(rows_input_text(input)))
+		status = rows_input_fill(input, err);
 	struct slice text = rows_input_text(input);
-	if (!input->is_binary)
-		input->taken = text.size - rows_without_bom(text).size;
+	input->taken = input->converter ? text.size - rows_without_bom(text).size : 0;
 	input->has_bom = input->taken > 0;
 	if (contains(text, '\r') && !contains(text, '\n'))
 		input->newline = '\r';
 	return status;
-}
-
-/* ---- Taking text -------------------------------------------------------------------------------------------------- */
-
-void rows_input_sample(const struct rows_input *from, struct rows_input *ret)
-{
-	*ret = (struct rows_input){.fd = -1,
-				   .line = from->line,
-				   .newline = from->newline,
-				   .at_end = true,
-				   .has_bom = from->has_bom,
-				   .is_binary = from->is_binary};
-	struct slice text = rows_input_text(from);
-	const uint8_t *last = from->at_end || text.size == 0 ? NULL : memrchr(text.data, from->newline, text.size);
-	if (!from->at_end)
-		text.size = last ? (size_t)(last - text.data) + 1 : 0;
-	buf_append_slice(&ret->text, text);
 }
 
 void rows_input_release(struct rows_input *input)
@@ -299,13 +268,15 @@ void rows_input_release(struct rows_input *input)
 	if (input->gzip)
 		inflateEnd(input->gzip);
 	free(input->gzip);
-	if (input->converts)
+	if (input->converter)
 		iconv_close(input->converter);
 	buf_release(&input->packed);
 	buf_release(&input->encoded);
 	buf_release(&input->text);
 	*input = (struct rows_input){0};
 }
+
+/* ---- Taking text -------------------------------------------------------------------------------------------------- */
 
 struct slice rows_input_text(const struct rows_input *input)
 {
@@ -321,11 +292,31 @@ enum kv_status rows_input_fill(struct rows_input *input, struct error *err)
 	input->taken = 0;
 	if (input->text.size > ROWS_LINE_SIZE_MAX)
 		return error_set(err, KV_TOO_LARGE, "the row is longer than %u MiB", ROWS_LINE_SIZE_MAX >> 20);
-	enum kv_status status = read_bytes(input, input->converts ? &input->encoded : &input->text, err);
-	if (status == KV_OK && input->converts)
+	enum kv_status status = read_bytes(input, input->converter ? &input->encoded : &input->text, err);
+	if (status == KV_OK && input->converter)
 		status = convert(input, err);
 	input->at_end = input->bytes_ended;
 	return status;
+}
+
+enum kv_status rows_input_fill_to(struct rows_input *input, size_t size, struct error *err)
+{
+	enum kv_status status = KV_OK;
+	while (status == KV_OK && !input->at_end && rows_input_text(input).size < size)
+		status = rows_input_fill(input, err);
+	return status;
+}
+
+struct rows_input rows_input_sample(const struct rows_input *input)
+{
+	struct rows_input sample = *input;
+	struct slice text = rows_input_text(input);
+	if (!input->at_end && text.size > 0) {
+		const uint8_t *last = memrchr(text.data, input->newline, text.size);
+		sample.text.size = input->taken + (last ? (size_t)(last - text.data) + 1 : 0);
+	}
+	sample.at_end = true;
+	return sample;
 }
 
 void rows_input_take(struct rows_input *input, size_t size)

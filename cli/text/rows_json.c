@@ -13,13 +13,11 @@
 
 /* ---- One row ------------------------------------------------------------------------------------------------------ */
 
-enum origin { FROM_KVD, FROM_ETCD, FROM_CONSUL };
-
 /** A row while its fields are read. */
 struct rows_json_draft {
-	struct rows_input *input;
+	const struct rows_options *options;
 	struct row *row;
-	enum origin origin;
+	enum rows_json_origin origin;
 	bool has_key, has_value;
 	struct slice collection;                /* the text of the value, if the row has the type of a collection */
 	struct slice counters;                  /* the text of that field of a stream */
@@ -60,10 +58,6 @@ static enum kv_status parse(struct slice text, json_t **ret, struct error *err)
 		return error_set(err, KV_INVALID,
 				 "a row may have at most %u JSON values; write a larger document as a string",
 				 JSON_VALUES_MAX);
-	if (json_error_code(&why) == json_error_invalid_utf8)
-		return error_set(
-			err, KV_INVALID,
-			"not JSON: the text is not UTF-8; convert it with --encoding, like --encoding windows-1252");
 	return error_set(err, KV_INVALID, "not JSON: %.160s", why.text);
 }
 
@@ -112,8 +106,9 @@ static enum kv_status read_value(struct rows_json_draft *draft, const struct row
 	return read_bytes(field, is_base64 || draft->origin != FROM_KVD, &draft->row->value, err);
 }
 
-/** True for a field that describes the entry in the store it came from. Gives a notice if it held something that matters. */
-static bool skip_field(struct rows_json_draft *draft, const struct rows_json_field *field)
+/** Passes over a field that describes the entry in the store it came from. KV_NOT_FOUND: it is none. */
+static enum kv_status skip_field(const struct rows_json_draft *draft, const struct rows_json_field *field,
+				 struct error *err)
 {
 	static const char *const bookkeeping[][5] = {[FROM_KVD] = {"version", "copy", "partition", "value_hash"},
 						     [FROM_ETCD] = {"create_revision", "mod_revision", "version"},
@@ -123,13 +118,11 @@ static bool skip_field(struct rows_json_draft *draft, const struct rows_json_fie
 	static const char *const unset[] = {"0", "\"0\"", "\"\"", "null", "\"default\"", NULL};
 	struct slice name = slice_str(field->name);
 	if (!is_listed(name, dropped[draft->origin]))
-		return is_listed(name, bookkeeping[draft->origin]);
-	if (!is_listed(field->text, unset))
-		rows_notice(draft->input, NOTICE_DROPPED,
-			    "line %llu: \"%s\" has no counterpart in kvd; such keys are stored without it%s",
-			    (unsigned long long)draft->input->row_line, field->name,
-			    draft->origin == FROM_ETCD ? " and do not expire" : "");
-	return true;
+		return is_listed(name, bookkeeping[draft->origin]) ? KV_OK : KV_NOT_FOUND;
+	if (is_listed(field->text, unset) || draft->options->lossy)
+		return KV_OK;
+	return error_set(err, KV_REFUSED, "\"%s\" has no counterpart in kvd; --lossy stores such keys without it%s",
+			 field->name, draft->origin == FROM_ETCD ? ", and they do not expire" : "");
 }
 
 /** Where DRAFT keeps the field NAME; NULL unless that is a number, or the string beside one. */
@@ -188,26 +181,27 @@ static enum kv_status read_field(struct rows_json_draft *draft, const struct row
 		draft->counters = field->text;
 		return KV_OK;
 	}
-	if (is_named(name, "piece") && draft->input->reports_damage) {
+	if (is_named(name, "piece") && draft->options->is_from_kvd) {
 		int64_t piece;
 		if (!decimal_parse(field->text, &piece) || piece < 0 || piece > UINT32_MAX)
 			return error_set(err, KV_INVALID, "piece must be a number");
 		draft->row->piece = (uint32_t)piece;
 		return KV_OK;
 	}
-	if (is_named(name, "damage") && draft->input->reports_damage) {
+	if (is_named(name, "damage") && draft->options->is_from_kvd) {
 		draft->row->damage = true;
 		return read_value(draft, field, false, err);
 	}
-	if (skip_field(draft, field))
-		return KV_OK;
+	enum kv_status status = skip_field(draft, field, err);
+	if (status != KV_NOT_FOUND)
+		return status;
 	const char *nearest = text_nearest(field->name, names, ARRAY_SIZE(names));
 	if (nearest)
 		return error_set(err, KV_INVALID, "unknown field \"%.40s\"; did you mean \"%s\"?", field->name,
 				 nearest);
 	return error_set(
 		err, KV_INVALID,
-		"unknown field \"%.40s\"; a row has \"key\" and \"value\" (--format map reads each field as a key)",
+		"unknown field \"%.40s\"; a row has \"key\" and \"value\"; --key-column takes any other record, and --format map each field as a key",
 		field->name);
 }
 
@@ -222,11 +216,6 @@ static double double_of(struct slice digits)
 static enum kv_status read_number(const struct rows_json_draft *draft, enum row_number which, struct error *err)
 {
 	struct slice number = draft->numbers[which], digits = draft->digits[which];
-	const char *name = row_number_name(which);
-	if (!number.data && digits.data)
-		rows_notice(draft->input, NOTICE_DROPPED,
-			    "line %llu: \"%s" JSONW_DIGITS_SUFFIX "\" is ignored in rows without \"%s\"",
-			    (unsigned long long)draft->input->row_line, name, name);
 	if (!number.data)
 		return KV_OK;
 
@@ -235,18 +224,11 @@ static enum kv_status read_number(const struct rows_json_draft *draft, enum row_
 	return row_set_number(draft->row, which, is_same ? digits : number, err);
 }
 
-static enum origin origin_of(struct rows_input *input, const json_t *object)
+static enum rows_json_origin origin_of(const json_t *object)
 {
-	if (json_object_get(object, "create_revision") || json_object_get(object, "mod_revision")) {
-		rows_notice(input, NOTICE_LAYOUT,
-			    "read as an export of etcd: keys and values are decoded from base64");
+	if (json_object_get(object, "create_revision") || json_object_get(object, "mod_revision"))
 		return FROM_ETCD;
-	}
-	if (json_object_get(object, "flags") || json_object_get(object, "ModifyIndex")) {
-		rows_notice(input, NOTICE_LAYOUT, "read as an export of Consul: values are decoded from base64");
-		return FROM_CONSUL;
-	}
-	return FROM_KVD;
+	return json_object_get(object, "flags") || json_object_get(object, "ModifyIndex") ? FROM_CONSUL : FROM_KVD;
 }
 
 /** Gives ROW the type that the object TEXT names. Returns the text of its value if that is a collection. */
@@ -264,8 +246,62 @@ static struct slice find_collection(struct slice text, struct row *row)
 	return row->type == VALUE_STRING ? (struct slice){0} : found;
 }
 
-static enum kv_status parse_row(struct rows_input *input, struct slice text, struct row *row, struct error *err)
+/** Finds the field NAME, in any case, of OBJECT, whose text is TEXT. KV_NOT_FOUND, without a message. */
+static enum kv_status find_field(json_t *object, struct slice text, const char *name, struct rows_json_field *ret,
+				 struct error *err)
 {
+	enum kv_status status = KV_NOT_FOUND;
+	struct slice written, value;
+	for (void *at = json_object_iter(object); at && json_text_next_member(&text, &written, &value);
+	     at = json_object_iter_next(object, at)) {
+		if (!is_named(slice_str(json_object_iter_key(at)), name))
+			continue;
+		if (status == KV_OK)
+			return error_set(err, KV_INVALID, "two fields are named \"%.40s\"; rename one", name);
+		*ret = (struct rows_json_field){.name = name, .value = json_object_iter_value(at), .text = value};
+		status = KV_OK;
+	}
+	return status;
+}
+
+/** Reads an object whose fields mean nothing, but for those that the user has chosen. */
+static enum kv_status parse_record(const struct rows_options *o, struct slice text, struct row *row,
+				   struct error *err)
+{
+	CLEANUP(json_release) json_t *object = NULL;
+	struct rows_json_field field = {0};
+	const char *name = o->key_column ? o->key_column : "key";
+	enum kv_status status = parse(text, &object, err);
+	if (status == KV_OK && !json_is_object(object))
+		return error_set(err, KV_INVALID, "not a JSON object, so it has no field to choose");
+	if (status == KV_OK)
+		status = find_field(object, text, name, &field, err);
+	if (status == KV_OK)
+		status = read_key(&(struct rows_json_draft){.row = row}, &field, /* is_base64= */ false, err);
+
+	if (status == KV_OK && o->value_column) {
+		name = o->value_column;
+		status = find_field(object, text, name, &field, err);
+		if (status == KV_OK)
+			status = read_bytes(&field, /* is_base64= */ false, &row->value, err);
+	} else if (status == KV_OK && !o->row_as_json && find_field(object, text, "value", &field, NULL) == KV_OK) {
+		return error_set(
+			err, KV_REFUSED,
+			"the value may be the field \"value\" or the whole record; give --value-column value or --row-as-json");
+	} else if (status == KV_OK) {
+		json_text_compact(text, &row->value);
+	}
+	if (status == KV_NOT_FOUND)
+		return error_set(err, KV_INVALID,
+				 "there is no field \"%.40s\"; choose with --key-column and --value-column", name);
+	return status;
+}
+
+static enum kv_status parse_row(struct rows_json *json, struct slice text, struct row *row, struct error *err)
+{
+	if (rows_are_picked(json->options))
+		return parse_record(json->options, text, row, err);
+
 	CLEANUP(json_release) json_t *object = NULL;
 	CLEANUP(buf_release) struct buf rest = BUF_INIT;
 	struct slice collection = find_collection(text, row);
@@ -282,7 +318,9 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 	if (!json_is_object(object))
 		return error_set(err, KV_INVALID, "not a JSON object like {\"key\":\"k\",\"value\":\"v\"}");
 	struct rows_json_draft draft = {
-		.input = input, .row = row, .origin = origin_of(input, object), .collection = collection};
+		.options = json->options, .row = row, .origin = origin_of(object), .collection = collection};
+	if (draft.origin != FROM_KVD)
+		json->origin = draft.origin;
 	/* jansson keeps the members in the order of the text. */
 	for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
 		struct rows_json_field field = {.name = json_object_iter_key(at),
@@ -308,7 +346,8 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 	return draft.counters.size > 0 ? collection_text_read_counters(draft.counters, &row->value, err) : KV_OK;
 }
 
-static enum kv_status read_line(struct rows_input *input, struct row *row, struct error *err)
+static enum kv_status read_line(struct rows_json *json, struct rows_input *input, struct row *row,
+				struct error *err)
 {
 	struct slice line = {0};
 	while (line.size == 0) {
@@ -318,14 +357,13 @@ static enum kv_status read_line(struct rows_input *input, struct row *row, struc
 			return status;
 		line = json_text_trim(rows_without_bom(line)); /* files that were concatenated keep their marks */
 	}
-	return parse_row(input, line, row, err);
+	return parse_row(json, line, row, err);
 }
 
 /* ---- Documents ---------------------------------------------------------------------------------------------------- */
 
-static enum kv_status truncated(struct rows_input *input, struct error *err)
+static enum kv_status truncated(struct error *err)
 {
-	input->ends_early = true;
 	return error_set(
 		err, KV_CORRUPT,
 		"not JSON: the file ends inside the document; it is truncated, or a bracket or quote is missing");
@@ -342,7 +380,7 @@ static enum kv_status peek(struct rows_input *input, bool may_end, uint8_t *ret,
 			return KV_OK;
 		}
 		if (input->at_end)
-			return may_end ? KV_NOT_FOUND : truncated(input, err);
+			return may_end ? KV_NOT_FOUND : truncated(err);
 		enum kv_status status = rows_input_fill(input, err);
 		if (status != KV_OK)
 			return status;
@@ -371,7 +409,7 @@ static enum kv_status take_value(struct rows_input *input, struct slice *ret, st
 	enum kv_status status = peek(input, /* may_end= */ false, &next, err);
 	input->row_line = input->line;
 	while (status == KV_OK && !json_text_scan(&scan, rows_input_text(input)))
-		status = input->at_end ? truncated(input, err) : rows_input_fill(input, err);
+		status = input->at_end ? truncated(err) : rows_input_fill(input, err);
 	if (status != KV_OK)
 		return status;
 	if (scan.size == 0)
@@ -424,9 +462,10 @@ static enum kv_status read_etcd_member(struct rows_json *json, struct rows_input
 		return expect(input, '[', err);
 	}
 	status = take_value(input, &value, err);
-	if (is_named(buf_slice(&name), "more") && is_named(value, "true"))
-		rows_notice(input, NOTICE_INCOMPLETE,
-			    "etcd had more keys than this file holds; export them again without --limit");
+	if (is_named(buf_slice(&name), "more") && is_named(value, "true") && !json->options->lossy)
+		return error_set(
+			err, KV_REFUSED,
+			"etcd had more keys than this file holds; export them again without --limit, or load these with --lossy");
 	return status;
 }
 
@@ -469,7 +508,7 @@ static enum kv_status advance(struct rows_json *json, struct rows_input *input, 
 enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, struct row *row, struct error *err)
 {
 	if (json->layout == LAYOUT_LINES)
-		return read_line(input, row, err);
+		return read_line(json, input, row, err);
 	enum kv_status status = advance(json, input, err);
 	while (status == KV_OK && json->layout == LAYOUT_ETCD && !json->in_array) {
 		status = read_etcd_member(json, input, err);
@@ -482,10 +521,10 @@ enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, 
 		return read_map_member(input, row, err);
 	struct slice text = {0};
 	status = take_value(input, &text, err);
-	return status == KV_OK ? parse_row(input, text, row, err) : status;
+	return status == KV_OK ? parse_row(json, text, row, err) : status;
 }
 
-/* ---- Inferring the layout ----------------------------------------------------------------------------------------- */
+/* ---- The layout --------------------------------------------------------------------------------------------------- */
 
 static struct slice first_line(const struct rows_input *input, struct slice text)
 {
@@ -533,15 +572,25 @@ static enum rows_json_layout layout_of_object(const struct rows_input *input, st
 										      : LAYOUT_LINES;
 }
 
-void rows_json_init(struct rows_json *json, const struct rows_input *input, enum rows_format format)
+bool rows_json_begins_with_row(const struct rows_input *input)
+{
+	struct slice text = json_text_trim(rows_input_text(input));
+	return rows_json_recognize(input) && text.data[0] == '{' &&
+	       json_text_scan(&(struct json_text_scan){0}, first_line(input, text)) &&
+	       layout_of_object(input, text, /* may_be_map= */ true) == LAYOUT_LINES;
+}
+
+void rows_json_init(struct rows_json *json, const struct rows_input *input, enum rows_format format,
+		    const struct rows_options *options)
 {
 	KV_ASSERT(format == ROWS_JSON || format == ROWS_JSONL || format == ROWS_MAP);
 	struct slice text = json_text_trim(rows_input_text(input));
-	*json = (struct rows_json){.layout = LAYOUT_LINES};
+	*json = (struct rows_json){.layout = LAYOUT_LINES, .options = options};
 	if (format == ROWS_MAP)
 		json->layout = LAYOUT_MAP;
 	else if (text.size > 0 && text.data[0] == '[')
 		json->layout = LAYOUT_VALUES;
 	else if (text.size > 0 && text.data[0] == '{')
-		json->layout = layout_of_object(input, text, /* may_be_map= */ format == ROWS_JSON);
+		json->layout = layout_of_object(input, text,
+						/* may_be_map= */ format == ROWS_JSON && !rows_are_picked(options));
 }

@@ -14,21 +14,6 @@ void rows_table_release(struct rows_table *table)
 	buf_release(&table->record.bytes);
 }
 
-static enum kv_status check_encoding(const struct rows_table *table, struct rows_input *input, struct error *err)
-{
-	if (input->is_binary || text_is_utf8(buf_slice(&table->record.bytes)))
-		return KV_OK;
-	static const char advice[] = "convert it with --encoding, like --encoding windows-1252";
-	if (table->foreign)
-		return error_set(err, KV_CORRUPT,
-				 "the file is not UTF-8; %s, or store the bytes as they are with --encoding binary",
-				 advice);
-	rows_notice(input, NOTICE_ENCODING,
-		    "line %llu: the file is not UTF-8, and its bytes are stored as they are; if it is text, %s",
-		    (unsigned long long)input->row_line, advice);
-	return KV_OK;
-}
-
 /** True if CELL has \" or \\, and nothing that a writer of such escapes would have escaped too. So JSON with escapes of its own does not. */
 static bool looks_escaped(struct slice cell)
 {
@@ -47,43 +32,34 @@ static bool looks_escaped(struct slice cell)
 	return seen;
 }
 
-static enum kv_status unescape(struct rows_table *table, struct rows_input *input, struct slice cell,
-			       struct buf *out, struct error *err)
+/** True if the backslashes in CELL may as well be escapes as not. */
+static bool may_be_escaped(const struct rows_table *table, struct slice cell)
 {
-	if (!text_unescape(out, cell, /* with_quotes= */ table->options.escapes == ROWS_YES)) {
-		table->bad_escape_line = table->bad_escape_line ? table->bad_escape_line : input->row_line;
-		if (looks_escaped(cell))
-			return error_set(err, KV_INVALID,
-					 "a backslash precedes a quote; " CELLS_ESCAPES_ADVICE
-					 ", and --escapes no keeps it");
-		return error_set(
-			err, KV_INVALID,
-			"a backslash begins none of the escapes \\t, \\n, \\r and \\\\; --escapes no keeps backslashes as they are");
-	}
-	table->decoded_line = table->decoded_line ? table->decoded_line : input->row_line;
-	if (table->options.escapes == ROWS_AUTO)
-		rows_notice(
-			input, NOTICE_ESCAPES,
-			"line %llu: the escapes \\t, \\n, \\r and \\\\ are decoded, as kvctl export writes them; --escapes no keeps backslashes as they are",
-			(unsigned long long)input->row_line);
-	return KV_OK;
+	/* Only a CSV export has this column, and it has no escapes. */
+	if (table->is_csv && table->places[ROWS_COLUMN_BASE64])
+		return false;
+
+	/* A writer that can quote a cell needs no backslashes, but some use them for the quote itself. */
+	if (table->is_csv || table->options.quotes == ROWS_YES)
+		return looks_escaped(cell);
+	return true;
 }
 
 /** Appends what CELL stands for. */
-static enum kv_status decode_cell(struct rows_table *table, struct rows_input *input, struct slice cell,
-				  struct buf *out, struct error *err)
+static enum kv_status decode_cell(const struct rows_table *table, struct slice cell, struct buf *out,
+				  struct error *err)
 {
-	bool has_backslash = cells_contain(cell, '\\');
-	if (has_backslash && table->escapes)
-		return unescape(table, input, cell, out, err);
-
-	bool is_export = table->places[ROWS_COLUMN_BASE64] != 0;
-	if (has_backslash && table->options.escapes == ROWS_AUTO && !is_export && looks_escaped(cell))
-		rows_notice(input, NOTICE_ESCAPES,
-			    "line %llu: the backslashes look like escapes, but are stored; " CELLS_ESCAPES_ADVICE
-			    ", and \\\\ as a backslash",
-			    (unsigned long long)input->row_line);
-	buf_append_slice(out, cell);
+	enum rows_choice escapes = cells_contain(cell, '\\') ? table->options.escapes : ROWS_NO;
+	if (escapes == ROWS_AUTO && may_be_escaped(table, cell))
+		return error_set(
+			err, KV_REFUSED,
+			"a backslash may be data or an escape; --escapes no keeps it, --escapes yes decodes \\t, \\n, \\r, \\\\ and \\\"");
+	if (escapes != ROWS_YES)
+		buf_append_slice(out, cell);
+	else if (!text_unescape(out, cell, /* with_quotes= */ true))
+		return error_set(
+			err, KV_INVALID,
+			"a backslash begins none of the escapes \\t, \\n, \\r, \\\\ and \\\"; --escapes no keeps backslashes as they are");
 	return KV_OK;
 }
 
@@ -106,23 +82,15 @@ static bool names_type(struct slice cell, struct row *row)
 	return false;
 }
 
-/** True if CELL is the name of a collection's type. */
-static bool names_collection(struct slice cell, struct row *row)
-{
-	return names_type(cell, row) && row->type != VALUE_STRING;
-}
-
 /** The tables of other programs have columns of this name too, with other words in them. */
-static enum kv_status read_type(const struct rows_table *table, struct rows_input *input, struct row *row,
-				struct error *err)
+static enum kv_status read_type(const struct rows_table *table, struct row *row, struct error *err)
 {
 	struct slice cell = cells_trim(cells_at(&table->record, table->places[ROWS_COLUMN_TYPE]));
 	enum value_type beside = row->type;
-	if (cell.size > 0 && !names_type(cell, row))
-		rows_notice(
-			input, NOTICE_TYPE,
-			"line %llu: the type is not string, hash, set, zset, list or stream, so it is ignored and the value is stored as a string",
-			(unsigned long long)input->row_line);
+	if (cell.size > 0 && !names_type(cell, row) && !table->options.lossy)
+		return error_set(
+			err, KV_REFUSED,
+			"the type is not string, hash, set, zset, list or stream; --lossy leaves such a word out; or " ROWS_PICK_ADVICE);
 	if (beside != VALUE_STRING && beside != row->type)
 		return error_set(err, KV_INVALID,
 				 "the columns type and base64 name different types; empty one of them");
@@ -135,40 +103,37 @@ static struct slice encoded_cells(const struct rows_table *table, struct row *ro
 	struct slice cell = cells_trim(cells_at(&table->record, table->places[ROWS_COLUMN_BASE64]));
 	size_t key_size =
 		cell.size > strlen("key ") && memcmp(cell.data, "key ", strlen("key ")) == 0 ? strlen("key ") : 0;
-	if (cell.size == 0 || !names_collection(slice_of(cell.data + key_size, cell.size - key_size), row))
+	if (cell.size == 0 || !names_type(slice_of(cell.data + key_size, cell.size - key_size), row) ||
+	    row->type == VALUE_STRING)
 		return cell;
 	return slice_of(cell.data, key_size);
 }
 
 /** Reads the key or the value. */
-static enum kv_status read_bytes(struct rows_table *table, struct rows_input *input, enum rows_column column,
-				 struct row *row, struct error *err)
+static enum kv_status read_bytes(const struct rows_table *table, enum rows_column column, struct row *row,
+				 struct error *err)
 {
 	struct buf *out = column == ROWS_COLUMN_KEY ? &row->key : &row->value;
 	const char *name = column == ROWS_COLUMN_KEY ? "key" : "value";
 	struct slice cell = cells_at(&table->record, table->places[column]);
+	if (!table->places[ROWS_COLUMN_BASE64])
+		return decode_cell(table, cell, out, err);
+
+	/* Only an export has that column, and guards its formulas. */
 	struct slice encoded = encoded_cells(table, row);
-	if (table->is_csv && cell.size > 0 && cell.data[0] == '\'' && rows_needs_guard(cell)) {
-		if (table->places[ROWS_COLUMN_BASE64]) /* only an export has this column */
-			cell = slice_of(cell.data + 1, cell.size - 1);
-		else
-			rows_notice(
-				input, NOTICE_GUARD,
-				"line %llu: the apostrophe before a formula is stored; it is removed only if the header has a column base64, as in an export",
-				(unsigned long long)input->row_line);
-	}
+	if (table->is_csv && cell.size > 0 && cell.data[0] == '\'' && rows_needs_guard(cell))
+		cell = slice_of(cell.data + 1, cell.size - 1);
 	if (cells_is_named(encoded, name) || cells_is_named(encoded, "key value"))
 		return base64_decode(out, cell) ? KV_OK : error_set(err, KV_INVALID, "the %s is not base64", name);
 	if (encoded.size > 0 && !cells_is_named(encoded, "key") && !cells_is_named(encoded, "value"))
 		return error_set(
 			err, KV_INVALID,
 			"the column base64 must be empty, \"key\", \"value\" or \"key value\"; a collection has its type in place of \"value\"");
-	return decode_cell(table, input, cell, out, err);
+	return decode_cell(table, cell, out, err);
 }
 
 /** Reads what follows key and value in a file without a header. */
-static enum kv_status read_third_column(const struct rows_table *table, struct rows_input *input, struct row *row,
-					struct error *err)
+static enum kv_status read_third_column(const struct rows_table *table, struct row *row, struct error *err)
 {
 	const struct rows_record *record = &table->record;
 	enum rows_choice choice = table->options.ttl_column;
@@ -186,11 +151,11 @@ static enum kv_status read_third_column(const struct rows_table *table, struct r
 		return error_set(err, KV_INVALID,
 				 "only a TTL in milliseconds may follow key and value; " ROWS_PICK_ADVICE
 				 "; --ttl-column no ignores further columns");
-	if (choice == ROWS_AUTO && row->ttl_ms > 0)
-		rows_notice(
-			input, NOTICE_TTL,
-			"line %llu: the third column is read as a TTL, so this key expires after %llu ms; --ttl-column no ignores the column",
-			(unsigned long long)input->row_line, (unsigned long long)row->ttl_ms);
+	if (choice == ROWS_AUTO && ttl.size > 0)
+		return error_set(
+			err, KV_REFUSED,
+			"the third column may be a TTL or data; --ttl-column yes reads it as milliseconds, --ttl-column no "
+			"leaves it out, and --row-as-json keeps all columns");
 	return KV_OK;
 }
 
@@ -199,7 +164,7 @@ static enum kv_status read_numbers(const struct rows_table *table, struct row *r
 	if (table->record.filled > MAX(table->header.filled, (size_t)2))
 		return error_set(
 			err, KV_INVALID,
-			"there are %zu columns, and the header has %zu; quote a value that contains the delimiter",
+			"there are %zu columns, and the header has %zu; quote a value that contains the delimiter, or, if the real header is further down, give --key-column one of its names",
 			table->record.filled, table->header.filled);
 	enum kv_status status = KV_OK;
 	for (enum row_number number = 0; status == KV_OK && number < ROW_NUMBER_COUNT; number++) {
@@ -211,8 +176,7 @@ static enum kv_status read_numbers(const struct rows_table *table, struct row *r
 }
 
 /** Makes the value an object with a string for each cell. A column without a name goes by its number. */
-static enum kv_status read_object(struct rows_table *table, struct rows_input *input, struct row *row,
-				  struct error *err)
+static enum kv_status read_object(const struct rows_table *table, struct row *row, struct error *err)
 {
 	CLEANUP(json_release) json_t *object = json_object();
 	size_t count = table->header.count > 0 ? table->header.filled : table->record.count;
@@ -224,8 +188,9 @@ static enum kv_status read_object(struct rows_table *table, struct rows_input *i
 		buf_append_slice(&name, cells_trim(cells_at(&table->header, place)));
 		if (name.size == 0)
 			buf_printf(&name, "%zu", place);
-		if (decode_cell(table, input, cell, &text, err) != KV_OK)
-			return KV_INVALID;
+		enum kv_status status = decode_cell(table, cell, &text, err);
+		if (status != KV_OK)
+			return status;
 		if (json_object_get(object, buf_cstr(&name)))
 			return error_set(err, KV_INVALID, "two columns are named \"%.40s\"; rename one",
 					 buf_cstr(&name));
@@ -241,83 +206,43 @@ static enum kv_status read_object(struct rows_table *table, struct rows_input *i
 	return KV_OK;
 }
 
-static bool repeats_header(const struct rows_table *table, struct rows_input *input)
+/** A row with too few or too many cells may have others than the chosen ones in their places. */
+static enum kv_status check_width(struct rows_table *table, const struct rows_input *input, struct error *err)
 {
-	const struct rows_record *header = &table->header, *record = &table->record;
-	if (header->filled != record->filled ||
-	    !slice_equal(buf_slice(&header->bytes), buf_slice(&record->bytes)) ||
-	    header->ends[0] != record->ends[0])
-		return false;
-	rows_notice(input, NOTICE_HEADER_AGAIN, "line %llu repeats the header and is skipped",
-		    (unsigned long long)input->row_line);
-	return true;
-}
+	const struct rows_record *record = &table->record;
+	const struct rows_options *o = &table->options;
+	size_t least = table->header.count > 0 ? table->header.filled : table->usual_width;
+	size_t most = MAX(table->header.count, table->usual_width);
 
-/** The record is stored although it does not have EXPECTED cells. */
-static void notice_width(struct rows_table *table, struct rows_input *input, size_t expected)
-{
-	table->uneven_rows++;
-	rows_notice(
-		input, NOTICE_WIDTH,
-		"line %llu has %zu columns instead of %zu, and is stored; check that it is complete and that no cell contains the delimiter",
-		(unsigned long long)input->row_line, table->record.count, expected);
-}
-
-static enum kv_status judge_short_row(struct rows_table *table, struct rows_input *input, size_t expected,
-				      struct error *err)
-{
-	/* Many writers omit empty cells at the end of a row. But if only the last row is short, and has no line ending, the file was cut. */
-	bool looks_cut = input->lacks_newline && !table->has_short_rows;
-	table->has_short_rows = true;
-
-	/* Without chosen columns, all but key and value are optional. */
-	if (!rows_are_picked(&table->options)) {
-		if (looks_cut)
-			notice_width(table, input, expected);
-		return KV_OK;
-	}
-
-	size_t last_chosen = MAX(table->places[ROWS_COLUMN_KEY], table->places[ROWS_COLUMN_VALUE]);
-	bool stores_last_cell = table->options.row_as_json || last_chosen == table->record.count;
-	if (looks_cut && stores_last_cell)
-		return error_set(
-			err, KV_INVALID,
-			"the file ends after %zu of %zu columns, so it seems to be cut off; if the row is complete, end its line",
-			table->record.count, expected);
-
-	notice_width(table, input, expected);
-	return KV_OK;
-}
-
-static enum kv_status judge_long_row(struct rows_table *table, struct rows_input *input, size_t expected,
-				     struct error *err)
-{
-	/* The user has said that further columns mean nothing. */
-	if (table->options.ttl_column == ROWS_NO)
-		return KV_OK;
-
-	/* Among rows of one width, a comma in a cell has shifted the others. A tab is rarely part of a cell. */
-	if (table->is_csv && table->width.is_regular && table->record.filled > expected)
+	/* A comma in a cell shifts the others. A tab is rarely part of a cell. */
+	if (table->is_csv && table->usual_width != 0 && record->count > most && o->ttl_column != ROWS_NO)
 		return error_set(
 			err, KV_INVALID,
 			"there are %zu columns, and other rows have %zu; quote a value that contains '%c', or accept further columns with --ttl-column no",
-			table->record.filled, expected, table->delimiter);
+			record->count, most, table->delimiter);
+	if (record->count >= least)
+		return KV_OK;
 
-	notice_width(table, input, expected);
+	/* Many writers omit empty cells at the end of a row. But if only the last row is short, and has no line ending, the file was cut. */
+	bool looks_cut = input->lacks_newline && !table->has_short_rows;
+	bool are_chosen_whole =
+		rows_are_picked(o) && !o->row_as_json &&
+		MAX(table->places[ROWS_COLUMN_KEY], table->places[ROWS_COLUMN_VALUE]) < record->count;
+	table->has_short_rows = true;
+	if (looks_cut && !are_chosen_whole)
+		return error_set(
+			err, KV_INVALID,
+			"the file ends after %zu of %zu columns, so it seems to be cut off; if the row is complete, end its line",
+			record->count, least);
 	return KV_OK;
 }
 
-/** A row with too few or too many cells may have others than the chosen ones in their places. */
-static enum kv_status check_width(struct rows_table *table, struct rows_input *input, struct error *err)
+/** Files that were concatenated keep their headers. */
+static bool repeats_header(const struct rows_table *table)
 {
-	size_t least = table->header.count > 0 ? table->header.filled : table->width.usual;
-	if (table->record.count < least)
-		return judge_short_row(table, input, least, err);
-
-	size_t most = MAX(table->header.count, table->width.usual);
-	if (table->width.usual != 0 && table->record.count > most)
-		return judge_long_row(table, input, most, err);
-	return KV_OK;
+	const struct rows_record *header = &table->header, *record = &table->record;
+	return header->count > 0 && header->filled == record->filled && header->ends[0] == record->ends[0] &&
+	       slice_equal(buf_slice(&header->bytes), buf_slice(&record->bytes));
 }
 
 /** Reads the next record below the header. */
@@ -335,55 +260,55 @@ static enum kv_status read_record(struct rows_table *table, struct rows_input *i
 		bool is_header = input->row_line <= table->header_line;
 		if (is_header && (status == KV_OK || status == KV_INVALID))
 			continue;
-		if (status != KV_OK || !repeats_header(table, input))
+		if (status != KV_OK || !repeats_header(table))
 			return status;
 	}
+}
+
+/** Checks that the record has the cells of key and value, in one reading only. */
+static enum kv_status check_cells(const struct rows_table *table, struct error *err)
+{
+	const struct rows_record *record = &table->record;
+	if (record->quoted && table->options.quotes == ROWS_AUTO)
+		return error_set(
+			err, KV_REFUSED,
+			"the quotes around a cell may be data; --quotes no keeps them, --quotes yes removes them, as a spreadsheet means them");
+	if (record->count >= MAX(table->places[ROWS_COLUMN_KEY], table->places[ROWS_COLUMN_VALUE]))
+		return KV_OK;
+
+	if (cells_is_comment(cells_at(record, 1)))
+		return error_set(err, KV_INVALID,
+				 "the line looks like a comment; --skip-comments skips those that begin with #");
+	if (rows_are_picked(&table->options) && record->count > 1)
+		return error_set(err, KV_INVALID, "there are only %zu columns, so a chosen one is missing",
+				 record->count);
+	if (table->delimiter == '\t')
+		return error_set(err, KV_INVALID, "there is no tab between key and value");
+	return error_set(err, KV_INVALID, "there is no '%c' between key and value", table->delimiter);
 }
 
 enum kv_status rows_table_read(struct rows_table *table, struct rows_input *input, struct row *row,
 			       struct error *err)
 {
-	const struct rows_record *record = &table->record;
 	enum kv_status status = read_record(table, input, err);
-	if (status == KV_NOT_FOUND && table->uneven_rows > 1)
-		rows_notice(input, NOTICE_WIDTHS, "rows that are stored with too few or too many columns: %llu",
-			    (unsigned long long)table->uneven_rows);
-	if (status != KV_OK)
-		return status;
-	if (record->count < MAX(table->places[ROWS_COLUMN_KEY], table->places[ROWS_COLUMN_VALUE])) {
-		if (cells_is_comment(cells_at(record, 1)))
-			return error_set(
-				err, KV_INVALID,
-				"the line looks like a comment; --skip-comments skips those that begin with #");
-		if (rows_are_picked(&table->options) && record->count > 1)
-			return error_set(err, KV_INVALID, "there are only %zu columns, so a chosen one is missing",
-					 record->count);
-		if (table->delimiter == '\t')
-			return error_set(err, KV_INVALID, "there is no tab between key and value");
-		return error_set(err, KV_INVALID, "there is no '%c' between key and value", table->delimiter);
-	}
-	if (record->quoted && !table->is_csv && table->options.quotes == ROWS_AUTO)
-		rows_notice(input, NOTICE_QUOTES, "line %llu: the quotes around a cell are %s",
-			    (unsigned long long)input->row_line,
-			    table->quotes ? "removed, as a spreadsheet means them; --quotes no stores them"
-					  : "stored; --quotes yes removes them, as a spreadsheet means them");
-	status =
-		table->header.count > 0 ? read_numbers(table, row, err) : read_third_column(table, input, row, err);
+	if (status == KV_OK)
+		status = check_cells(table, err);
+	if (status == KV_OK)
+		status = table->header.count > 0 ? read_numbers(table, row, err)
+						 : read_third_column(table, row, err);
 	if (status == KV_OK)
 		status = check_width(table, input, err);
 	if (status == KV_OK)
-		status = check_encoding(table, input, err);
-	if (status == KV_OK)
-		status = read_bytes(table, input, ROWS_COLUMN_KEY, row, err);
+		status = read_bytes(table, ROWS_COLUMN_KEY, row, err);
 	if (status == KV_OK && row->key.size == 0 && rows_are_picked(&table->options))
 		return error_set(err, KV_INVALID,
 				 "the key is empty; it is in column %zu, and --key-column chooses another",
 				 table->places[ROWS_COLUMN_KEY]);
 	if (status == KV_OK)
-		status = table->options.row_as_json ? read_object(table, input, row, err)
-						    : read_bytes(table, input, ROWS_COLUMN_VALUE, row, err);
+		status = table->options.row_as_json ? read_object(table, row, err)
+						    : read_bytes(table, ROWS_COLUMN_VALUE, row, err);
 	if (status == KV_OK)
-		status = read_type(table, input, row, err);
+		status = read_type(table, row, err);
 	if (status != KV_OK || row->type == VALUE_STRING)
 		return status;
 	CLEANUP(buf_release) struct buf text = row->value;

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/utf8.h"
 #include "cli/text/text.h"
 
 enum { DELETE = 0x7F, UTF8_SIZE_MAX = 4 };
@@ -20,7 +21,7 @@ static bool is_unfinished(struct slice text)
 {
 	if (text.data[0] == '\r')
 		return text.size == 1;
-	bool unfinished = text.data[0] >= 0xC2 && text.size < UTF8_SIZE_MAX && text_utf8_size(text) == 0;
+	bool unfinished = text.data[0] >= 0xC2 && text.size < UTF8_SIZE_MAX && utf8_size(text) == 0;
 	for (size_t i = 1; unfinished && i < text.size; i++)
 		unfinished = (text.data[i] & 0xC0) == 0x80;
 	return unfinished;
@@ -34,7 +35,7 @@ static size_t harmless_size(struct slice text)
 		return text.size > 1 && text.data[1] == '\n';
 	if (first < ' ' || first == DELETE)
 		return first == '\t' || first == '\n';
-	size_t size = text_utf8_size(text);
+	size_t size = utf8_size(text);
 	bool is_c1 = size == 2 && first == 0xC2 && text.data[1] < 0xA0; /* U+009B works like ESC [ */
 	return is_c1 ? 0 : size;
 }

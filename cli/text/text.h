@@ -29,12 +29,6 @@ void text_append_size(struct buf *out, uint64_t size);
 /** The ending of a regular English noun after COUNT: "" for 1, otherwise "s". */
 static inline const char *text_plural(uint64_t count) { return count == 1 ? "" : "s"; }
 
-/** The size of the well-formed UTF-8 character with which BYTES begin, or 0. BYTES are not empty. */
-size_t text_utf8_size(struct slice bytes);
-
-/** True if BYTES are well-formed UTF-8 (NUL is a character like others). */
-bool text_is_utf8(struct slice bytes);
-
 /** Appends BYTES for people: as text_escape, and \xNN for every byte that is no printable character of ASCII. */
 void text_escape_all(struct buf *out, struct slice bytes);
 

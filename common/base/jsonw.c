@@ -2,28 +2,7 @@
 #include "base/jsonw.h"
 
 #include "base/base64.h"
-
-/** Bytes of the UTF-8 sequence that TEXT begins with; 0 if it begins with none. Surrogates and overlong forms are none. */
-static size_t utf8_size(struct slice text)
-{
-	uint8_t first = text.data[0];
-	size_t size = first < 0x80   ? 1
-		      : first < 0xC2 ? 0
-		      : first < 0xE0 ? 2
-		      : first < 0xF0 ? 3
-		      : first < 0xF5 ? 4
-				     : 0;
-	if (size > text.size)
-		return 0;
-	for (size_t i = 1; i < size; i++) {
-		if ((text.data[i] & 0xC0) != 0x80)
-			return 0;
-	}
-	if ((first == 0xE0 && text.data[1] < 0xA0) || (first == 0xED && text.data[1] > 0x9F) ||
-	    (first == 0xF0 && text.data[1] < 0x90) || (first == 0xF4 && text.data[1] > 0x8F))
-		return 0;
-	return size;
-}
+#include "base/utf8.h"
 
 static void put_text(struct buf *out, struct slice text)
 {
@@ -87,19 +66,9 @@ void jsonw_text(struct jsonw *w, const char *name, struct slice text)
 	put_text(w->out, text);
 }
 
-bool jsonw_is_text(struct slice text)
-{
-	for (size_t size; text.size > 0; text = slice_of(text.data + size, text.size - size)) {
-		size = utf8_size(text);
-		if (size == 0)
-			return false;
-	}
-	return true;
-}
-
 void jsonw_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
-	if (jsonw_is_text(bytes)) {
+	if (utf8_is_valid(bytes)) {
 		jsonw_text(w, name, bytes);
 		return;
 	}

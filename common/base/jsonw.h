@@ -31,9 +31,6 @@ void jsonw_text(struct jsonw *w, const char *name, struct slice text);
 void jsonw_bytes(struct jsonw *w, const char *name, struct slice bytes);
 void jsonw_base64(struct jsonw *w, const char *name, struct slice bytes);
 
-/** True if jsonw_text would keep all of BYTES. */
-bool jsonw_is_text(struct slice bytes);
-
 /** VALUE is finite. It gets the fewest digits, from 15 on, that read back as the same number. */
 void jsonw_double(struct jsonw *w, const char *name, double value);
 

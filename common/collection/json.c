@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/json.h"
 
+#include "base/utf8.h"
 #include "collection/stream_control.h"
 
 void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
-	if (jsonw_is_text(bytes)) {
+	if (utf8_is_valid(bytes)) {
 		jsonw_text(w, name, bytes);
 		return;
 	}
@@ -19,7 +20,7 @@ static bool fields_are_names(struct slice hash)
 {
 	struct coll_item item;
 	for (struct coll_iter it = coll_iter_of(VALUE_HASH, hash); coll_iter_next(&it, &item);) {
-		if (!jsonw_is_text(item.member) ||
+		if (!utf8_is_valid(item.member) ||
 		    (item.member.size > 0 && memchr(item.member.data, 0, item.member.size)))
 			return false;
 	}

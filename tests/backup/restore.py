@@ -13,7 +13,7 @@ import sys
 
 from helpers.backups import SLOW, back_up, contents, setting
 from helpers.claims import claim
-from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, contains, equal, run_tests, wait_for
 
 NOT_FOUND, REFUSED, DENIED, USAGE = 3, 11, 9, 2
 PATIENCE = 120
@@ -131,7 +131,8 @@ def a_key_without_expiry_stays_so_through_export_and_load(kvctl, kvd):
         exports.append(subprocess.run([kvd, '--read-backup', back_up(c)], capture_output=True, check=True).stdout)
         for rows, form in zip(exports, ['jsonl', 'tsv', 'csv', 'jsonl', 'jsonl', 'jsonl']):
             c.must('del', 'lasting', 'passing', '--bucket', 'cache', '-c', 'strong')
-            c.must('load', '-', '--bucket', 'cache', '--format', form, stdin=rows + b'\n')
+            c.must('load', '-', '--bucket', 'cache', *(TSV_EXPORT if form == 'tsv' else ['--format', form]),
+                   stdin=rows + b'\n')
             equal((rows, expires(c, 'cache', 'lasting'), expires(c, 'cache', 'passing')), (rows, False, True))
         c.must('load', '-', '--bucket', 'cache', stdin=b'{"key":"silent","value":"v"}')
         equal(expires(c, 'cache', 'silent'), True)

@@ -12,7 +12,7 @@ import re
 import subprocess
 import sys
 
-from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, contains, equal, run_tests, wait_for
 
 
 def values_come_back_byte_for_byte(c):
@@ -129,7 +129,7 @@ def a_scan_goes_on_at_its_cursor(c):
 def bare_text_has_the_bytes_themselves(c):
     """Those that are not UTF-8 stood there as base64, which nothing told from a text that looks so."""
     row = b'raw/\xff\\t\t\xfe\n'
-    c.must('load', '-', '--format', 'tsv', '-c', 'strong', stdin=row)
+    c.must('load', '-', *TSV_EXPORT, '-c', 'strong', stdin=row)
     equal(c.must('scan', 'raw/', '-o', 'raw'), row)
     equal(c.must('mget', b'raw/\xff\t', '-c', 'strong', '-o', 'raw'), row)
     contains(c.must('scan', 'raw/').decode(), r'raw/\xff')
@@ -152,7 +152,7 @@ def what_export_wrote_load_reads(c):
     rows = sorted(escape(key) + b'\t' + escape(value) for key, value in random_rows(3000))
     with open(c.path('rows.tsv'), 'wb') as file:
         file.write(b''.join(row + b'\n' for row in rows))
-    summary = c.json('load', c.path('rows.tsv'), '--acks', 'all')
+    summary = c.json('load', c.path('rows.tsv'), *TSV_EXPORT, '--acks', 'all')
     equal((summary['records'], summary['failed'], summary['bad_lines']), (3000, 0, 0))
     for form in ['tsv', 'jsonl']:
         with open(c.path('out.' + form), 'wb') as file:
@@ -162,7 +162,7 @@ def what_export_wrote_load_reads(c):
         drop = ''.join(json.dumps({'key_b64': base64.b64encode(key).decode(), 'tombstone': True}) + '\n' for key in keys)
         c.must('load', '-', '--acks', 'all', stdin=drop.encode())
         equal(c.must('export', '--prefix', 'r/'), b'')
-        c.must('load', c.path('out.' + form), '--acks', 'all')
+        c.must('load', c.path('out.' + form), *(TSV_EXPORT if form == 'tsv' else []), '--acks', 'all')
         equal(sorted(c.must('export', '--prefix', 'r/', '--format', 'tsv').split(b'\n')[:-1]), rows)
 
 

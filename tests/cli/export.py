@@ -128,10 +128,16 @@ def all_buckets_are_exported_or_named_as_left_out(kvctl, kvd):
         new.must('load', '-', '--format', 'csv', '-c', 'strong', '--bucket', '9',
                  stdin=old.must('export', '--format', 'csv', '--bucket', '1'))
         equal(export(new, '--bucket', '9'), [{'key': 'k', 'value': 'v1'}])
-        code, out, talk = old.run('export', '--format', 'tsv')
-        equal((code, sorted(out.splitlines())), (0, [b'fenced\tf', b'k\tv0']))
-        contains(talk, 'left out 2 keys of buckets 1, 4294967295')
-        contains(talk, 'fencing tokens: left out those of 1 key')
+        for flags, expected in ([], 11), (['--lossy'], 0):
+            code, out, talk = old.run('export', '--format', 'tsv', *flags)
+            equal((code, sorted(out.splitlines())), (expected, [b'fenced\tf', b'k\tv0']))
+            contains(talk, 'left out 2 keys of buckets 1, 4294967295')
+            contains(talk, 'fencing tokens: left out those of 1 key')
+        equal([old.run('export', '--format', 'tsv', '--bucket', bucket)[0] for bucket in '01'], [11, 0])
+
+        counters = {'max_deleted': '1-0', 'entries_added': 2}
+        load(old, [{'key': 's', 'type': 'stream', 'value': [['2-0', ['a', 'b']]], 'counters': counters, 'bucket': 5}])
+        equal([old.run('export', '--format', form, '--bucket', '5')[0] for form in ('jsonl', 'csv')], [0, 11])
 
 
 def a_named_bucket_is_loaded_into_the_bucket_of_that_name(kvctl, kvd):

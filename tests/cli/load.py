@@ -11,12 +11,14 @@ import io
 import itertools
 import json
 import os
+import re
+import signal
 import subprocess
 import sys
 import zipfile
 
 from helpers.claims import claim
-from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, contains, equal, run_tests, wait_for
 
 BUCKETS = itertools.count(1)
 USERS = {'user/1': 'Alice', 'user/2': 'Bob'}
@@ -61,9 +63,10 @@ def marks_encodings_and_line_endings_are_undone(c):
     for encoding in ['utf-8', 'utf-16-le', 'utf-16-be', 'utf-32-le', 'utf-32-be']:
         check(c, 'a.txt', ('\ufeff' + USERS_TSV).encode(encoding), USERS)
         check(c, '-', '\ufeff{"key":"ä","value":"😀"}\r\n'.encode(encoding), {'ä': '😀'})
-    check(c, 'a.tsv', USERS_TSV.encode('utf-16-le'), USERS)
+    refused(c, 'a.tsv', USERS_TSV.encode('utf-16-le'), 'zero bytes', '--encoding utf-16le')
+    check(c, 'a.tsv', USERS_TSV.encode('utf-16-le'), USERS, '--encoding', 'utf-16le')
     check(c, 'a.tsv', USERS_TSV.replace('\n', ''), USERS)
-    check(c, 'a.tsv', '\ufeffk\tv\n', {'k': 'v'}, says=['byte order mark'])
+    check(c, 'a.tsv', '\ufeffk\tv\n', {'k': 'v'})
     refused(c, 'a.txt', USERS_TSV.encode('utf-16')[:-1], 'not valid UTF-16')
     latin = 'café\tMüller\r\n'.encode('cp1252')
     refused(c, 'a.tsv', b'k\tv\r\n' * 300000 + latin, 'line 300001', 'not UTF-8', '--encoding')
@@ -104,8 +107,11 @@ def a_header_is_skipped_and_names_the_columns(c):
     check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'k': 'v'}, says=['line 1 is a header', '--header no'])
     check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'key': 'value', 'k': 'v'}, '--header', 'no')
     check(c, 'a.csv', 'user,mail\nk,v\n', {'k': 'v'}, '--header', 'yes')
-    check(c, 'a.csv', 'k,v\n', {'k': 'v'}, says=['--header yes'])
-    check(c, 'a.csv', 'Users,,\n\nNote,Value,KEY\nx,v,k\n,,\n', {'k': 'v'}, says=['title', '"Note"'])
+    refused(c, 'a.csv', 'k,v\n', '--header yes', '--header no')
+    check(c, 'a.csv', 'user/1,Alice\nuser/2,Bob\n', USERS)
+    noted = 'Users,,\n\nNote,Value,KEY\nx,v,k\n,,\n'
+    refused(c, 'a.csv', noted, '"Note"', '--lossy')
+    check(c, 'a.csv', noted, {'k': 'v'}, '--lossy', says=['title'])
     check(c, '-', 'key, value\nk, "a, b"\n', {'k': 'a, b'}, says=['header'])
     refused(c, 'a.csv', 'key,value,ttl\nk,v,60\n', 'no unit', '--ttl-column')
     refused(c, 'a.csv', 'key,value,value\nk,v,w\n', 'columns 2 and 3')
@@ -121,7 +127,8 @@ def a_header_may_name_the_type(c):
         c.must('load', '-', '--format', name, '--bucket', bucket, '-c', 'strong', stdin=text.encode())
         equal({row['key']: (row.get('type'), row['value']) for row in exported(c, bucket)},
               {'k': ('set', ['a']), 's': (None, '["a"]')})
-    check(c, 'a.csv', 'key,value,type\nk,v,fruit\n', {'k': 'v'}, says=['stored as a string'])
+    check(c, 'a.csv', 'key,value,type\nk,v,fruit\n', {'k': 'v'}, '--lossy', '--header', 'yes')
+    refused(c, 'a.csv', 'key,value,type\nk,v,fruit\n', '--lossy')
     refused(c, 'a.csv', 'key,value,type\nk,v,set\n')
     refused(c, 'a.csv', 'key,value,type,base64\nk,[1],set,list\n', 'different types')
 
@@ -134,8 +141,8 @@ def tsv_has_titles_and_headers_as_csv_has(c):
             table(title + 'key|value\nk|v\n', {'k': 'v'}, says=['title', 'is a header'])
         table('Stock|\nitem|count\nk|7\n', {'k': '7'}, '--header', 'yes', says=['title'])
         table('key|value\n', {}, says=['--header no'])
-        table('id|town\nk|v\n', {'id': 'town', 'k': 'v'}, says=['--header yes'])
-        table('Größe|Preis\nklein|4\n', {'Größe': 'Preis', 'klein': '4'}, says=['--header yes'])
+        for text in 'id|town\nk|v\n', 'Größe|Preis\nklein|4\n':
+            table(text, {}, says=['nothing was stored', '--header yes', '--header no'], code=2)
     check(c, 'a.tsv', 'flag\t\ncolour\tred\nshape\tround\n', {'flag': '', 'colour': 'red', 'shape': 'round'})
 
 
@@ -155,34 +162,67 @@ def csv_follows_rfc_4180(c):
         csv.writer(text, delimiter=delimiter, quoting=quoting).writerows([('key', 'value'), *rows.items()])
         check(c, 'a.csv', '\ufeff' + text.getvalue(), rows, says=['header'])
     check(c, 'a.csv', 'sep=;\na,b;c\n', {'a,b': 'c'}, '--header', 'no')
-    check(c, 'a.csv', 'a;1,5\n', {'a': '1,5'}, says=['--delimiter'])
+    refused(c, 'a.csv', 'a;1,5\n', '--delimiter')
     check(c, 'a.csv', 'a;1,5\n', {'a;1': '5'}, '--delimiter', ',', '--header', 'no')
-    check(c, 'a.csv', "key,value\na,'=1\n", {'a': "'=1"}, says=['apostrophe'])
+    check(c, 'a.csv', "key,value\na,'=1\n", {'a': "'=1"}, says=['header'])
     check(c, 'a.csv', 'key,value\na,"1\n2"\nb,2,3\nc,3\n', {'a': '1\n2', 'c': '3'},
           says=['line 4', '3 columns'], code=2)
     refused(c, 'a.csv', 'key,value\na,1\nb,"2\nc,3\n', 'line 3', 'not closed')
     refused(c, 'a.csv', 'user/1,Alice,42\n', '--ttl-column')
 
 
-def what_tsv_leaves_open_is_reported_with_its_flag(c):
+def what_tsv_leaves_open_is_refused_with_its_flag(c):
     quoted = 'a\t"Smith, Alice"\r\nb\t"{""a"":1}"\r\n'
-    check(c, 'a.tsv', quoted, {'a': 'Smith, Alice', 'b': '{"a":1}'}, says=['quotes', '--quotes no'])
+    unquoted = {'a': 'Smith, Alice', 'b': '{"a":1}'}
+    for text in quoted, 'key\tvalue\n' + quoted, 'a\t"1\n2"\n':
+        refused(c, 'a.tsv', text, '--quotes no', '--quotes yes')
     check(c, 'a.tsv', quoted, {'a': '"Smith, Alice"', 'b': '"{""a"":1}"'}, '--quotes', 'no')
-    check(c, 'a.tsv', 'a\t"b"\n', {'a': '"b"'}, says=['quotes', '--quotes yes'])
-    check(c, 'a.tsv', 'a\t"b"\n', {'a': 'b'}, '--quotes', 'yes')
-    rows = check(c, 'a.tsv', 'a\tb\t420000\n', {'a': 'b'}, says=['third column', 'TTL', '--ttl-column no'])
-    claim('ttl_ms', 'in', rows[0])
+    check(c, 'a.tsv', quoted, unquoted, '--quotes', 'yes')
+    check(c, 'a.tsv', '"key"\t"value"\n' + quoted, unquoted, says=['header'])
+    check(c, 'a.csv', 'key\tvalue\n' + quoted, unquoted, says=['header'])
+    check(c, 'a.tsv', 'a\t"5" disk\n', {'a': '"5" disk'})
+
+    for age in 36, 0:
+        refused(c, 'a.tsv', f'ada\tLondon\t{age}\n', 'third column', '--ttl-column yes', '--ttl-column no')
+    claim('ttl_ms', 'in', check(c, 'a.tsv', 'a\tb\t420000\n', {'a': 'b'}, '--ttl-column', 'yes')[0])
     equal(check(c, 'a.tsv', 'a\tb\t42\n', {'a': 'b'}, '--ttl-column', 'no'), [{'key': 'a', 'value': 'b'}])
-    check(c, 'a.tsv', 'a\tC:\\temp\n', {'a': 'C:\temp'}, says=['escapes', '--escapes no'])
-    paths = 'a\tC:\\temp\nb\tC:\\Users\n'
-    check(c, 'a.tsv', paths, {'a': 'C:\\temp', 'b': 'C:\\Users'}, '--escapes', 'no')
-    refused(c, 'a.tsv', paths, 'line 2', '--escapes no')
+
+    path = 'a\tC:\\temp\\new\n'
+    refused(c, 'a.tsv', path, '--escapes no', '--escapes yes')
+    check(c, 'a.tsv', path, {'a': 'C:\\temp\\new'}, '--escapes', 'no')
+    check(c, 'a.tsv', path, {'a': 'C:\temp\new'}, '--escapes', 'yes')
     refused(c, 'a.tsv', 'b\tC:\\Users\n', '--escapes no')
     check(c, 'a.tsv', 'a\t1\t\nb\t\t\t\n', {'a': '1', 'b': ''})
     check(c, 'a.txt', '{user1}:name\tAlice\n', {'{user1}:name': 'Alice'})
 
 
-def quotes_with_backslashes_are_noticed_and_can_be_read(c):
+def a_doubt_in_the_last_row_stores_nothing(c):
+    rows = b''.join(b'k%d\t%s\n' % (i, b'v' * 9000) for i in range(1100))
+    for last in b'a\tb\t36\n', b'a\tC:\\temp\n', b'a\t"b"\n', b'a\t\xe9\n':
+        for name in 'a.tsv', '-':
+            refused(c, name, rows + last, 'line 1101', *TSV_EXPORT)
+    check(c, '-', rows, dict(line.split(b'\t') for line in rows.splitlines()), '--timeout', '60s')
+    code, _, talk = c.run('load', '-', stdin=rows, TMPDIR=c.path('none'))
+    contains(talk, 'set TMPDIR')
+    equal((code, c.run('load', '-', stdin=b'small/1\tv\n', TMPDIR=c.path('none'))[0]), (1, 0))
+
+
+def a_pipe_is_not_kept_in_memory(c):
+    def memory_kib(megabytes):
+        with subprocess.Popen([c.kvctl, 'load', '-'], env=c.environment, stdin=subprocess.PIPE,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
+            for _ in range(megabytes):
+                load.stdin.write(b'k/1\t%s\n' % (b'v' * 2**16) * 16)
+            load.stdin.flush()
+            with open(f'/proc/{load.pid}/status', encoding='ascii') as status:
+                size = int(re.search(r'RssAnon:\s*(\d+)', status.read())[1])
+            load.stdin.write(b'a\tb\t36\n')
+        equal(load.returncode, 2)
+        return size
+    claim(memory_kib(100) - memory_kib(20), '<', 40 << 10)
+
+
+def quotes_with_backslashes_are_refused_and_can_be_read(c):
     values = {'a': '{"item":"lamp","count":2}', 'b': '"5" disk', 'c': 'D:\\carts,\\', 'd': '1"\n2"', 'e': '\\"'}
     for name, delimiter in ('a.csv', ','), ('a.tsv', '\t'):
         text = io.StringIO()
@@ -190,14 +230,8 @@ def quotes_with_backslashes_are_noticed_and_can_be_read(c):
         writer.writerows([('key', 'value'), *values.items()])
         check(c, name, text.getvalue(), values, '--escapes', 'yes', '--header', 'yes', '--quotes', 'yes')
 
-    check(c, 'a.csv', 'key,value,dir\na,1,"C:\\tmp\\"\nb,2,"D:\\"\n', {'a': '1', 'b': '2'}, '--escapes', 'yes',
-          says=['not stored: "dir"', 'taken to end'])
-    for text, value in ('1,"C:\\\nD:\\"', '1'), ('"1\n2","C:\\"', '1\n2'), ('1,"C:\\","a\nb"', '1'):
-        check(c, 'a.csv', f'key,value,dir,note\na,{text}\nb,2,"D:\\"\n', {'a': value, 'b': '2'}, '--escapes', 'yes',
-              says=['not stored: "dir"', 'taken to end'])
-
     for cell in r'the \"large\" one', r'D:\\carts':
-        check(c, 'a.csv', f'key,value\na,{cell}\n', {'a': cell}, says=['line 2', '--escapes yes'])
+        refused(c, 'a.csv', f'key,value\na,{cell}\n', 'line 2', '--escapes yes')
     check(c, 'a.csv', 'a,5\\"\n', {'a': '5\\"'}, '--escapes', 'no', '--header', 'no')
     refused(c, 'a.csv', 'key,value\na,"[\\"x\\",1]"\n', '--escapes yes')
     refused(c, 'a.csv', 'key,value\na,"1,5\\""\nb,2\n', '--escapes yes')
@@ -208,8 +242,11 @@ def quotes_with_backslashes_are_noticed_and_can_be_read(c):
 
 def a_tsv_export_is_never_taken_for_another_dialect(c):
     for key in [b'\xff\xfe', b'\xfe\xff\x00k', b'\x1f\x8b', b'PK\x03\x04', b'[{"a":1}]', b'k\x00', b'"a', b'a,b;c']:
-        check(c, 'export', key + b'\t"\xe9"\nkey\tvalue\n', {key: b'"\xe9"', 'key': 'value'}, says=['not UTF-8'])
-    check(c, 'export', 'key\tvalue\n', {'key': 'value'}, '--header', 'no')
+        text = key + b'\t"\xe9"\nkey\tvalue\n'
+        refused(c, 'export', text)
+        check(c, 'export', text, {key: b'"\xe9"', 'key': 'value'}, *TSV_EXPORT)
+    check(c, 'export', 'key\tvalue\n', {'key': 'value'}, *TSV_EXPORT)
+    check(c, 'export', '\ufeffk\tv\n', {'\ufeffk': 'v'}, *TSV_EXPORT)
 
 
 def json_comes_in_several_layouts(c):
@@ -229,19 +266,37 @@ def json_comes_in_several_layouts(c):
     equal([row for row in rows if 'ttl_ms' in row], [])
 
 
+def json_records_have_a_key_column(c):
+    records = [{'id': 1, 'Name': 'Ada', 'type': 'set', 'tags': ['a b']}, {'Name': 'Bob', 'id': 'b', 'flags': 1}]
+    whole = {str(record['id']): json.dumps(record, separators=(',', ':')) for record in records}
+    for name, text in ('a.json', json.dumps(records, indent=2)), ('-', '\n'.join(map(json.dumps, records))):
+        refused(c, name, text, '--key-column')
+        check(c, name, text, whole, '--key-column', 'id')
+        check(c, name, text, {'1': 'Ada', 'b': 'Bob'}, '--key-column', 'ID', '--value-column', 'name')
+        refused(c, name, text, 'no field "code"', flags=['--key-column', 'code'])
+    one = '{"id":7,"value":0.10}'
+    refused(c, 'a.json', one, '--value-column value', '--row-as-json', flags=['--key-column', 'id'])
+    check(c, 'a.json', one, {'7': one}, '--key-column', 'id', '--row-as-json')
+    refused(c, '-', '{"id":1}\n{"id":1}\n', 'line 2', 'same key', flags=['--key-column', 'id'])
+    check(c, '-', '{"id":1}\n{"id":null}\n', {'1': '{"id":1}'}, '--key-column', 'id', says=['line 2'], code=2)
+
+
 def exports_of_etcd_and_consul_are_decoded(c):
     entries = [{'key': 'Zm9v', 'create_revision': 2, 'mod_revision': 2, 'version': 1, 'value': 'YmFy'},
                {'key': 'ZW1wdHk=', 'create_revision': 3, 'mod_revision': 3, 'version': 1, 'lease': 2**62}]
     response = {'header': {'cluster_id': 2**64 - 1, 'revision': 3}, 'kvs': entries, 'more': True, 'count': 3}
     expected = {'foo': 'bar', 'empty': ''}
     for indent in [None, 2]:
-        check(c, 'a.json', json.dumps(response, indent=indent), expected, says=['etcd', 'lease', '--limit'])
-    check(c, 'a.jsonl', '\n'.join(map(json.dumps, entries)), expected, says=['etcd'])
+        check(c, 'a.json', json.dumps(response, indent=indent), expected, '--lossy', says=['etcd'])
+    refused(c, 'a.json', json.dumps({**response, 'kvs': entries[:1]}), '--limit', '--lossy')
+    refused(c, '-', '\n'.join(map(json.dumps, entries)), 'lease', '--lossy')
+    check(c, 'a.jsonl', json.dumps(entries[0]), {'foo': 'bar'}, says=['etcd'])
     check(c, 'a.json', json.dumps({'header': response['header']}), {})
     check(c, 'a.json', '[{"key":"app/db","flags":0,"value":"cG9zdGdyZXM="}]', {'app/db': 'postgres'},
           says=['Consul'])
-    check(c, 'a.json', '[{"LockIndex":0,"Key":"app/","Flags":7,"Value":null,"CreateIndex":1,"ModifyIndex":1}]',
-          {'app/': ''}, says=['Consul', 'Flags'])
+    flagged = '[{"LockIndex":0,"Key":"app/","Flags":7,"Value":null,"CreateIndex":1,"ModifyIndex":1}]'
+    refused(c, 'a.json', flagged, 'Flags', '--lossy')
+    check(c, 'a.json', flagged, {'app/': ''}, '--lossy', says=['Consul'])
 
 
 def a_file_in_the_wrong_format_stores_nothing(c):
@@ -251,7 +306,7 @@ def a_file_in_the_wrong_format_stores_nothing(c):
     for name in ['a.txt', '-']:
         refused(c, name, archive.getvalue(), 'ZIP')
         refused(c, name, 'int main()\n{\n  x\t= 1;\n}\n', 'line 1')
-        refused(c, name, 'Well, prose\nhas commas, too\n', '--format csv')
+        refused(c, name, 'Well, this is prose.\nIt has commas, too.\n', '--format csv')
         refused(c, name, '[{"key":"a","value":"1"},{"key":"b"', 'truncated')
         refused(c, name, '[{"key":"a","value":"1"} {"key":"b","value":"1"}]', "','")
         refused(c, name, '{"id":1,"name":"a"}\n{"id":2,"name":"b"}\n', 'unknown field "id"')
@@ -270,13 +325,31 @@ def the_last_row_of_a_key_wins(c):
 
 
 def a_slow_pipe_is_loaded_as_it_comes(c):
-    with subprocess.Popen([c.kvctl, 'load', '-'], env=c.environment, stdin=subprocess.PIPE,
-                          stdout=subprocess.DEVNULL) as load:
-        for key in ['slow/1', 'slow/2']:
-            load.stdin.write(f'{key}\tv\n'.encode())
-            load.stdin.flush()
-            wait_for(key, lambda: c.run('get', key)[0] == 0)
-    equal(load.returncode, 0)
+    for name, row, flags in ('json', '{"key":"%s","value":"v"}\n', []), ('tsv', '%s\tv\n', TSV_EXPORT):
+        with subprocess.Popen([c.kvctl, 'load', '-', *flags], env=c.environment, stdin=subprocess.PIPE,
+                              stdout=subprocess.DEVNULL) as load:
+            for key in f'{name}/1', f'{name}/2':
+                load.stdin.write((row % key).encode())
+                load.stdin.flush()
+                wait_for(key, lambda k=key: c.run('get', k)[0] == 0)
+        equal(load.returncode, 0)
+
+
+def an_interrupted_load_says_how_to_go_on(c):
+    bucket = str(next(BUCKETS))
+    rows = [b'{"key":"%d","value":"v"}\n' % i for i in range(1, 6)]
+    with subprocess.Popen([c.kvctl, 'load', '-', '--bucket', bucket], env=c.environment, stdin=subprocess.PIPE,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as load:
+        load.stdin.write(b''.join(rows[:3]))
+        load.stdin.flush()
+        wait_for('three rows', lambda: len(exported(c, bucket)) == 3)
+        load.send_signal(signal.SIGINT)
+        talk = load.communicate()[1].decode()
+    contains(talk, 'again with --from-line 3')
+    equal(load.returncode, 130)
+    out = c.must('load', '-', '--bucket', bucket, '--from-line', '3', '-c', 'strong', '-o', 'json',
+                 stdin=b''.join(rows))
+    equal((json.loads(out)['records'], len(exported(c, bucket))), (3, 5))
 
 
 def a_csv_export_holds_no_formula_and_loads_back(c):
@@ -333,8 +406,10 @@ def main():
              a_small_file_cannot_take_gigabytes,
              a_header_is_skipped_and_names_the_columns, tsv_has_titles_and_headers_as_csv_has,
              columns_and_numbers_are_read_as_spreadsheets_write_them, csv_follows_rfc_4180,
-             quotes_with_backslashes_are_noticed_and_can_be_read,
-             what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
+             quotes_with_backslashes_are_refused_and_can_be_read,
+             what_tsv_leaves_open_is_refused_with_its_flag, a_doubt_in_the_last_row_stores_nothing,
+             a_pipe_is_not_kept_in_memory, json_records_have_a_key_column, an_interrupted_load_says_how_to_go_on,
+             a_tsv_export_is_never_taken_for_another_dialect,
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
              a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,
              a_slow_pipe_is_loaded_as_it_comes, a_csv_export_holds_no_formula_and_loads_back,

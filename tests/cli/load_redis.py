@@ -105,7 +105,11 @@ def other_databases_are_named_or_copied(c, *_):
     with redis_server(c) as (source, address):
         source.pipeline([['SET', 'db', 0], ['SELECT', 1], ['MSET', 'db', 1, 'b', 1],
                          ['SELECT', 2], ['SET', 'db', 2]])
-        _, out, talk = c.run('load', f'redis://{address}', '-o', 'json')
+        code, _, talk = c.run('load', f'redis://{address}')
+        contains(talk, '--all-databases')
+        equal((code, c.run('get', 'db', '--bucket', 'redis')[0]), (11, 3))
+        code, out, talk = c.run('load', f'redis://{address}/0', '-o', 'json')
+        equal(code, 0)
         contains(talk, 'database 1: 2; --all-databases')
         equal(json.loads(out)['other_databases'], {'1': 2, '2': 1})
         report = c.json('load', f'redis://{address}', '--all-databases')
@@ -208,6 +212,27 @@ def field_ttls_count_only_in_the_databases_that_are_copied(c, *_):
         equal(c.json('load', f'redis://{address}/11', '--dry-run')['refused'], [])
         equal(refused(c, f'redis://{address}/12', 'type'), {'hashes whose fields expire'})
 
+        code, _, talk = c.run('load', f'redis://{address}/12')
+        contains(talk, '--lossy')
+        equal((code, c.json('scan', '--bucket', '12')), (11, []))
+        equal(c.json('load', f'redis://{address}/12', '--lossy')['records'], 1)
+        equal(c.json('load', f'redis://{address}/11')['records'], 1)
+
+
+def what_a_copy_leaves_behind_makes_it_fail(c, *_):
+    # Without INFO, a server that knows HPTTL may have fields that expire. Here another command takes that name.
+    renamed = '--rename-command', 'TOUCH', 'HPTTL'
+    with redis_server(c) as (source, _):
+        knows_it = 'unknown command' not in str(source('HPTTL'))
+    with redis_server(c, *(() if knows_it else renamed)) as (source, address):
+        source.pipeline([['ACL', 'SETUSER', 'reader', 'on', 'nopass', '~*', '+@read'], ['SET', 'plain', 1]])
+        words = 'load', f'redis://reader:x@{address}', '--bucket', '13'
+        equal(c.run(*words)[0], 0)
+        source('HSET', 'hash', 'a', 1)
+        code, _, talk = c.run(*words)
+        contains(talk, 'fields of hashes may expire')
+        equal((code, c.run(*words, '--lossy')[0]), (10, 0))
+
 
 def the_dry_run_agrees_with_the_redis_port(c, *_):
     """Sends both servers each command of Redis that is not for operators."""
@@ -255,6 +280,7 @@ def main(kvctl, kvd):
                           other_databases_are_named_or_copied, tls_checks_both_certificates,
                           a_dump_is_read_by_a_private_server, a_dry_run_names_what_kvd_would_refuse,
                           field_ttls_count_only_in_the_databases_that_are_copied,
+                          what_a_copy_leaves_behind_makes_it_fail,
                           the_dry_run_agrees_with_the_redis_port,
                           errors_say_what_to_do_and_do_not_show_the_password], c, source, address)
 

@@ -27,6 +27,7 @@ python_tests += {
   'kvctl_shell': {'args': [files('shell.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
   'kvctl_terminal': {'args': [files('terminal.py'), kvctl, kvd]},
   'kvctl_tls': {'args': [files('tls.py'), kvctl, kvd]},
+  'kvctl_shells': {'args': [files('shells.py'), kvctl, kvd], 'timeout': 300},
   'kvctl_tools': {'args': [files('tools.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
   'kvctl_trace': {'args': [files('trace.py'), kvctl, kvd], 'suite': ['cli', 'slow']},

@@ -173,14 +173,15 @@ def the_columns_of_a_table_can_be_chosen(c):
     c.must('load', '-', '--row-as-json', '--header', 'no', stdin=b'a\tb\t\n')
     equal(json.loads(c.must('get', 'a')), {'1': 'a', '2': 'b', '3': ''})
     for column, reason in ('city', 'the header has country, code'), ('0', 'from 1'), ('5', 'only 4 columns'):
-        contains(refusal(c, 'load', '-', '--key-column', column, stdin=TOWNS), reason)
+        contains(refusal(c, 'load', '-', '--key-column', column, '--value-column', 'town', stdin=TOWNS), reason)
     contains(refusal(c, 'load', '-', '--row-as-json', stdin=b'a,a\n1,2\n'), 'two columns')
-    contains(refusal(c, 'load', '-', '--row-as-json', stdin=b'{"key":"k","value":"v"}\n'), 'only to TSV and CSV')
+    contains(refusal(c, 'load', '-', '--key-column', 'code', stdin=TOWNS), 'several columns may be the value')
 
 
 def rows_that_share_a_key_are_counted(c):
-    code, out, talk = c.run('load', '-', '--row-as-json', '-o', 'json',
-                            stdin=b'land,town\nNO,a\nSE,b\nNO,c\nNO,d\n')
+    table = b'land,town\nNO,a\nSE,b\nNO,c\nNO,d\n'
+    contains(refusal(c, 'load', '-', '--row-as-json', stdin=table), 'line 4: nothing was stored: an earlier row')
+    code, out, talk = c.run('load', '-', '--row-as-json', '--lossy', '-o', 'json', stdin=table)
     equal((code, json.loads(out)['repeated']), (0, 2))
     contains(talk, 'the same key: 2, first "NO" in line 4')
     rows = b'{"key":"r","value":"1"}\n{"key":"r","value":"1","bucket":1}\n{"key":"r","tombstone":true}\n'
@@ -190,7 +191,7 @@ def rows_that_share_a_key_are_counted(c):
 def comments_can_be_skipped(c):
     table = b'# Codes\n# of, "countries\n#\n#code\tname\nAD\tAndorra\n'
     contains(refusal(c, 'load', '-', stdin=table), '--skip-comments')
-    c.must('load', '-', '--skip-comments', stdin=table)
+    c.must('load', '-', '--skip-comments', '--header', 'no', stdin=table)
     equal((c.must('get', 'AD'), c.run('get', '#code')[0]), (b'Andorra', 3))
 
 

@@ -121,7 +121,7 @@ def ctrl_c_ends_with_130(ctl):
                                        env=ctl.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                        stderr=subprocess.PIPE)
             if words[0] == 'load':
-                process.stdin.write(b'k\tv\n' * 1000)
+                process.stdin.write(b'{"key":"k","value":"v"}\n' * 1000)
                 process.stdin.flush()
             silent.accept()
             process.send_signal(signal.SIGINT)

@@ -19,7 +19,7 @@ import threading
 from helpers.archive_tools import PATIENCE, SLOW, Background, await_commits, once
 from helpers.archives import add_user, fails
 from helpers.claims import claim
-from helpers.cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, Skipped, contains, equal, pause, run_tests, wait_for
 from helpers.large_collections import PAD, another, cluster, create, exported, lines, load, same, sample, usage
 from helpers.redis_source import redis_server
 from helpers.resp import REDIS_SERVER, Connection, addresses, redo_log_page
@@ -307,7 +307,7 @@ def parts_arrive_together_or_not_at_all(c):
             text = wait_for('parts', lambda f=form: b'list/2+\n' in (
                 out := new.must('export', '--bucket', 'data', '--format', f, *SLOW)) and out)
             create(new, form, '--ttl', '1h')
-            new.must('load', '-', '--bucket', form, '--format', form, *SLOW, stdin=text)
+            new.must('load', '-', '--bucket', form, *(TSV_EXPORT if form == 'tsv' else []), *SLOW, stdin=text)
             same(exported(new, form), {'list': items[:80]})
 
 

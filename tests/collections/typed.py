@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 from helpers.claims import claim
-from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, contains, equal, run_tests, wait_for
 from helpers.resp import Connection, addresses
 
 STRONG = '-c', 'strong', '--timeout', '30s'
@@ -78,7 +78,7 @@ def every_format_carries_collections_with_their_ttl(c):
     for number, (source, form) in enumerate((s, f) for s in ('30', '31') for f in ('jsonl', 'csv', 'tsv', 'raw')):
         words = 'export', '--bucket', source, *(['--raw'] if form == 'raw' else ['--format', form])
         text = wait_for('all rows', lambda w=words: (out := c.must(*w)).count(b'\n') >= len(VALUES) and out)
-        c.must('load', '-', '--bucket', str(40 + number), *STRONG, stdin=text)
+        c.must('load', '-', '--bucket', str(40 + number), *STRONG, *(TSV_EXPORT if form == 'tsv' else []), stdin=text)
         rows = c.json('scan', '--bucket', str(40 + number), *STRONG)
         equal((form, values_of(rows), {'expires_ms' in row for row in rows}), (form, VALUES, {source == '30'}))
 

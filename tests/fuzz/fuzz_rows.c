@@ -42,7 +42,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				 .options = {.header = data[0] & 8 ? ROWS_YES : ROWS_AUTO,
 					     .quotes = data[0] & 16 ? ROWS_YES : ROWS_AUTO,
 					     .ttl_column = data[0] & 32 ? ROWS_YES : ROWS_AUTO,
-					     .encoding = data[0] & 64 ? "windows-1252" : NULL}};
+					     .escapes = data[0] & 32 ? ROWS_YES : ROWS_AUTO,
+					     .encoding = data[0] & 64 ? "windows-1252" : NULL,
+					     .key_column = data[0] & 128 ? "id" : NULL,
+					     .row_as_json = data[0] & 128}};
 	if (!convert(slice_of(data + 1, size - 1), file, &csv))
 		return 0;
 	bool read_again = convert(buf_slice(&csv), (struct rows_file){0}, &again);
@@ -55,12 +58,14 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 {
 #define SEED(text) {(const uint8_t *)(text), sizeof(text) - 1}
 	static const struct slice seeds[] = {
-		SEED("\0a\tb\\n\t5\nc\t\xFF\n"),
-		SEED("\0\xEF\xBB\xBFtitle\r\nkey\tvalue\r\na\t\"b \"\"c\"\"\"\r\n"),
+		SEED("\140a\tb\\n\t5\nc\t\xFF\n"),
+		SEED("\20\xEF\xBB\xBFtitle\r\nkey\tvalue\r\na\t\"b \"\"c\"\"\"\r\n"),
 		SEED("\0" ROWS_CSV_HEADER "\n'=a,\"b\nc\",1,2,3,\nAP8=,,,,,key\n"),
 		SEED("\0{\"key\":\"z\",\"type\":\"zset\",\"value\":[[\"a\",0.1],[{\"b64\":\"/w==\"},\"inf\"]]}\n"),
 		SEED("\0h\t{\"a\":1,\"b\":\"\"}\t\thash\nl\t[\"a\",true]\t5\tlist\n"),
 		SEED("\0" ROWS_CSV_HEADER "\na,b,1,x\1y,,\nc,d,1,\"x,y\",,\n"),
+		SEED("\200[{\"id\":1,\"a\":[2]},{\"ID\":\"b\",\"value\":null}]"),
+		SEED("\200Title\n\n# n,id\n1,a\n2,\"b\"\n"),
 		SEED("\3sep=;\na;1,5\n"),
 		SEED("\0{\"key\":\"a\",\"value\":[1,{}],\"ttl_ms\":null}\n{\"key_b64\":\"AA==\",\"tombstone\":true}\n"),
 		SEED("\0[{\"key\":\"a\",\"flags\":1,\"value\":\"YQ==\"},\n{\"key\":7,\"value\":true}]"),

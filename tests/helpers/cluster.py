@@ -48,6 +48,10 @@ def own_network():
             fcntl.ioctl(door, SIOCSIFFLAGS, struct.pack('16sh14x', b'lo', IFF_UP))
 
 
+# With these, kvctl load reads any TSV export.
+TSV_EXPORT = tuple('--format tsv --header no --quotes no --escapes yes --ttl-column yes --encoding binary'.split())
+
+
 class Cluster:
     """Three nodes in a temporary directory, stopped and removed on leaving."""
 

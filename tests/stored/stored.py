@@ -22,10 +22,10 @@ import time
 import fixture
 from fixture import ACCOUNTS, ARCHIVE_LEVEL, BALANCE, CATALOG_LEVEL, HELD_LEVEL, NODES, PATIENCE, login, metric
 from helpers.claims import claim
-from helpers.cluster import Cluster, Skipped, equal, run_tests, wait_for
+from helpers.cluster import TSV_EXPORT, Cluster, Skipped, equal, run_tests, wait_for
 
 # What kvctl load needs to be told about each folder of exports/.
-LOAD_FLAGS = {'jsonl': [], 'tsv': [], 'csv': [], 'raw': [], 'whole': []}
+LOAD_FLAGS = {'jsonl': [], 'tsv': TSV_EXPORT, 'csv': [], 'raw': [], 'whole': []}
 
 LEVEL_LOWEST, LEVEL_ADOPTED = 11, 12  # as in base/feature.h
 AGE_MIN_S = 400 * 86400  # of a fixture at "the present time", so that a new one ages as it will later

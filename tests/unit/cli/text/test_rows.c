@@ -28,7 +28,11 @@ static enum kv_status rows_parse(enum rows_format format, struct slice line, str
 	buf_append_slice(&text, line);
 	buf_append_u8(&text, '\n');
 	struct rows_file file = {.fd = file_of(buf_slice(&text)), .format = format};
-	file.options.escapes = format == ROWS_TSV ? ROWS_YES : ROWS_AUTO;
+	if (format == ROWS_TSV)
+		file.options = (struct rows_options){
+			.header = ROWS_NO, .quotes = ROWS_NO, .escapes = ROWS_YES, .ttl_column = ROWS_YES};
+	if (format != ROWS_CSV)
+		file.options.encoding = "binary";
 	assert_int_equal(rows_reader_open(&reader, &file, &why), KV_OK);
 	assert_int_equal(rows_read(&reader, row, &why), KV_OK);
 	enum kv_status status = rows_read(&reader, row, err);
@@ -325,14 +329,10 @@ static void assert_table(struct rows_options options, const char *text, const ch
 	CLEANUP(rows_reader_release) struct rows_reader reader;
 	CLEANUP(row_release) struct row row = {0};
 	struct error err;
-	const struct rows_file file = {.fd = file_of(slice_str(text)),
-				       .format = ROWS_CSV,
-				       .options = options,
-				       .on_notice = append_notice,
-				       .notice_arg = &said};
+	const struct rows_file file = {.fd = file_of(slice_str(text)), .format = ROWS_CSV, .options = options};
 	bool is_open = rows_reader_open(&reader, &file, &err) == KV_OK;
-	if (!is_open)
-		append_notice(&said, err.message);
+	if (!is_open || reader.notice[0])
+		append_notice(&said, is_open ? reader.notice : err.message);
 
 	for (enum kv_status status; is_open && (status = rows_read(&reader, &row, &err)) != KV_NOT_FOUND;) {
 		if (status == KV_OK) {
@@ -353,27 +353,27 @@ static void assert_table(struct rows_options options, const char *text, const ch
 static void a_header_is_found_below_notes_and_behind_a_hash(void **state)
 {
 	struct rows_options o = {.key_column = "code", .value_column = "n"};
-	assert_table(o, "Source,Census\nUpdated,May\ncode,n\nNO,5\n", "NO=5 ", "header in line 3");
-	assert_table(o, "\"Odd\" note,x\nname,code,n\nNorway,NO,5\n", "NO=5 ", "header in line 2");
+	assert_table(o, "Source,Census\n\nname,code,n\nNorway,NO,5\n", "NO=5 ", "line 3 is a header");
+	assert_table(o, "\"Odd\" note,x\nname,code,n\nNorway,NO,5\n", "NO=5 ", "line 2 is a header");
 	for (int skips = 0; skips <= 1; skips++) {
 		o.skip_comments = skips;
 		assert_table(o, "# A list,\"open\n# code,n\nNO,5\n", "NO=5 ", "line 2 is a header");
 	}
 	assert_table(o, "# n,code\ncode,n\nNO,5\n", "NO=5 ", "line 2 is a header");
 
-	o = (struct rows_options){.key_column = "code"};
-	assert_table(o, "Source,Census,\nname,code,n\nNorway,NO,5\n", "NO=Norway ", "header in line 2");
-
 	o = (struct rows_options){.row_as_json = true, .skip_comments = true};
-	assert_table(o, "Source,Census\n\na,b,c\n1,2,3\n", "1={\"a\":\"1\",\"b\":\"2\",\"c\":\"3\"} ",
-		     "header in line 3");
-	assert_table(o, "#a,b\n1,2\n", "", "line 1 is skipped as a comment; if it is the header");
+	assert_table(o, "Source,Census\n\na,b,c\n1,2,3\n", "", "give --key-column");
+	assert_table(o, "#a,b\n1,2\n", "", "or the comment in line 1");
 }
 
-static void a_row_of_data_is_not_taken_for_the_header(void **state)
+static void a_row_of_data_is_not_taken_for_a_note_or_the_header(void **state)
 {
-	assert_table((struct rows_options){.key_column = "code"}, "word,n\nair,1\ncode,2\ndog,3\n", "",
-		     "the header has word, n");
+	static const char notes[] = "Source,Census\nUpdated,May\ncode,n\nNO,5\n";
+	assert_table((struct rows_options){.key_column = "code"}, notes, "", "--from-line 3");
+	assert_table((struct rows_options){.key_column = "code", .from_line = 3}, notes, "NO=5 ",
+		     "line 3 is a header");
+	assert_table((struct rows_options){0}, "#fff,white\nkey,value\nred,1\n", "", "line 1 above it may be data");
+	assert_table((struct rows_options){0}, "a,1\n\nkey,value\nb,2\n", "", "line 1 above it may be data");
 	assert_table((struct rows_options){.row_as_json = true}, "a,b\nx,y,z\nu,v,w\n", "", "the header has 2");
 	assert_table((struct rows_options){.row_as_json = true}, ",a,b\n,x,y\n", "", "it is in column 1");
 }
@@ -384,28 +384,25 @@ static void a_column_may_be_named_by_a_number(void **state)
 	assert_table((struct rows_options){.value_column = "2020"}, text, "NO=a ", "line 1 is a header");
 	assert_table((struct rows_options){.value_column = "2021"}, text, "", "the header has code, 2020");
 	assert_table((struct rows_options){.value_column = "65", .header = ROWS_YES}, text, "NO=b ", NULL);
-	assert_table((struct rows_options){.value_column = "2", .header = ROWS_YES}, text, "NO=a ",
-		     "has the number 4");
+	assert_table((struct rows_options){.value_column = "2", .header = ROWS_YES}, text, "NO=a ", NULL);
 }
 
-static void a_row_of_another_width_is_reported(void **state)
+static void a_row_that_is_cut_off_or_shifted_is_bad(void **state)
 {
 	struct rows_options o = {.value_column = "2", .header = ROWS_YES};
 	assert_table(o, "k,v,n\na,1,x\nb,2,y", "a=1 b=2 ", NULL);
 	assert_table(o, "k,v,n\na,1,x,\nb,2,y,\n", "a=1 b=2 ", NULL);
 	assert_table(o, "k,v,n\na,1,x\nb,2", "a=1 bad ", "cut off");
-	assert_table(o, "k,v,n\na,1,x\nb,2\n", "a=1 b=2 ", "line 3 has 2 columns instead of 3");
-	assert_table(o, "k,v,n\na,1\nb,2", "a=1 b=2 ", "too many columns: 2");
-	assert_table(o, "k,v,n\na,1,\nb,2,5,\nc,3,\n", "a=1 b=2 c=3 ", "line 3 has 4 columns");
+	assert_table(o, "k,v,n\na,1,x\nb,2\n", "a=1 b=2 ", NULL);
+	assert_table(o, "k,v,n\na,1\nb,2", "a=1 b=2 ", NULL);
+	assert_table(o, "k,v,n\na,1,\nb,2,5,\nc,3,\n", "a=1 bad c=3 ", "other rows have 3");
 
 	o = (struct rows_options){.value_column = "3", .header = ROWS_NO};
 	assert_table(o, "KR,Korea, South,51\nNO,Norway,5\nSE,Sweden,10\n", "bad NO=5 SE=10 ", "other rows have 3");
-	assert_table(o, "a,,1\nb,,2\nc,,3,x\nd,,4,x,y\n", "a=1 b=2 c=3 d=4 ", "too many columns: 2");
 	o.ttl_column = ROWS_NO;
 	assert_table(o, "a,,1\nb,,2\nc,,3,x\n", "a=1 b=2 c=3 ", NULL);
 
-	assert_table((struct rows_options){0}, ROWS_CSV_HEADER "\na,1,,,,\nb,2", "a=1 b=2 ",
-		     "line 3 has 2 columns");
+	assert_table((struct rows_options){0}, ROWS_CSV_HEADER "\na,1,,,,\nb,2", "a=1 bad ", "cut off");
 }
 
 int main(void)
@@ -424,9 +421,9 @@ int main(void)
 		cmocka_unit_test(the_name_or_the_content_tells_the_format),
 		cmocka_unit_test(a_formula_stays_text_in_csv),
 		cmocka_unit_test(a_header_is_found_below_notes_and_behind_a_hash),
-		cmocka_unit_test(a_row_of_data_is_not_taken_for_the_header),
+		cmocka_unit_test(a_row_of_data_is_not_taken_for_a_note_or_the_header),
 		cmocka_unit_test(a_column_may_be_named_by_a_number),
-		cmocka_unit_test(a_row_of_another_width_is_reported),
+		cmocka_unit_test(a_row_that_is_cut_off_or_shifted_is_bad),
 	};
 	return test_run("rows", tests);
 }

@@ -17,29 +17,18 @@ struct outcome {
 	char said[1024];
 };
 
-static void hear(void *arg, const char *message)
-{
-	struct outcome *o = arg;
-	size_t size = strlen(o->said);
-	snprintf(o->said + size, sizeof o->said - size, "%s\n", message);
-}
-
 static struct outcome load(const char *text, struct rows_options options)
 {
 	CLEANUP(rows_reader_release) struct rows_reader reader = {0};
 	CLEANUP(row_release) struct row row = {0};
 	struct outcome o = {0};
 	struct error err;
-	const struct rows_file file = {.fd = memfd_create("rows", MFD_CLOEXEC),
-				       .format = ROWS_CSV,
-				       .options = options,
-				       .on_notice = hear,
-				       .notice_arg = &o};
+	const struct rows_file file = {
+		.fd = memfd_create("rows", MFD_CLOEXEC), .format = ROWS_CSV, .options = options};
 	assert_int_equal(pwrite(file.fd, text, strlen(text), 0), strlen(text));
 
 	o.is_refused = rows_reader_open(&reader, &file, &err) != KV_OK;
-	if (o.is_refused)
-		hear(&o, err.message);
+	snprintf(o.said, sizeof o.said, "%s\n", o.is_refused ? err.message : reader.notice);
 	for (enum kv_status status; !o.is_refused && (status = rows_read(&reader, &row, &err)) != KV_NOT_FOUND;) {
 		assert_true(status == KV_OK || status == KV_INVALID);
 		assert_in_range(reader.input.row_line, 1, LINES_MAX - 1);
@@ -114,7 +103,7 @@ static void each_row_of_a_generated_table_is_stored_or_reported(void **state)
 	static const struct rows_options choices[] = {{.row_as_json = true},
 						      {.header = ROWS_YES},
 						      {.header = ROWS_YES, .key_column = "1", .value_column = "2"},
-						      {.key_column = "item"},
+						      {.key_column = "item", .row_as_json = true},
 						      {.key_column = "item", .value_column = "count"}};
 	for (uint64_t seed = 0; seed < SEEDS; seed++) {
 		struct rng rng;
@@ -123,6 +112,7 @@ static void each_row_of_a_generated_table_is_stored_or_reported(void **state)
 		generate(&s, &rng);
 		struct rows_options options = choices[seed % ARRAY_SIZE(choices)];
 		options.delimiter = ',';
+		options.lossy = true;
 		struct outcome o = load(buf_cstr(&s.text), options);
 
 		/* Only a file whose rows are mostly bad may be refused as a whole. */
@@ -152,11 +142,15 @@ static const struct rows_options as_json = {.row_as_json = true};
 static void a_header_of_two_rows_is_reported(void **state)
 {
 	static const char grouped[] = ",Price,,Stock\nitem,net,gross,count\nbolt,1,2,3\nnut,4,5,6\n";
-	assert_load(as_json, grouped, 0, "continue in line 2");
+	assert_load(as_json, grouped, 0, "may belong to the header");
 	assert_load((struct rows_options){.key_column = "item", .row_as_json = true}, grouped, 3,
-		    "header in line 2");
-	assert_load(as_json, "item,price,\n,net,gross\nbolt,1,2\nnut,4,5\n", 0, "continue in line 2");
-	assert_load(as_json, "item,weight\nname,kg\nbolt,1\nnut,4\n", 2, "if it belongs to the header");
+		    "line 2 is a header");
+	assert_load(as_json, "item,price,\n,net,gross\nbolt,1,2\nnut,4,5\n", 0, "may belong to the header");
+	static const char units[] = "item,weight\nname,kg\nbolt,1\nnut,4\n";
+	assert_load(as_json, units, 0, "--from-line 3 skips it, --from-line 2 stores it");
+	for (size_t line = 2; line <= 3; line++)
+		assert_load((struct rows_options){.row_as_json = true, .from_line = line}, units, line,
+			    "line 1 is a header");
 	assert_load(as_json, ",weight\nwasher,NA\nbolt,1\nnut,4\n", 2, "line 1 is a header");
 }
 
@@ -165,22 +159,17 @@ static void what_looks_like_data_is_no_title_and_no_header(void **state)
 	assert_load(as_json, "item,\nbolt,1\nnut,4\n", 0, "may be data");
 	assert_load(as_json, "name,\nann,\nbob,on leave\ncy,\n", 0, "may be data");
 	assert_load((struct rows_options){.key_column = "item", .value_column = "n"},
-		    "bolt,1\ncap,2\nitem,n\nnut,4\n", 0, "2 rows above");
+		    "bolt,1\ncap,2\nitem,n\nnut,4\n", 0, "line 2 above it may be data");
 }
 
 static void a_narrow_table_above_a_wider_one_is_no_title(void **state)
 {
 	static const char stacked[] = "item,count\nbolt,1\n\nname,town,age\nann,Oslo,31\nbob,Rome,40\ncy,Bern,22\n";
-	assert_load(as_json, stacked, 0, "may be a table of their own");
+	assert_load(as_json, stacked, 0, "the header has 2");
 	assert_load((struct rows_options){.header = ROWS_YES, .key_column = "1", .value_column = "2"}, stacked, 0,
-		    "may be a table of their own");
-	assert_load((struct rows_options){.key_column = "name"}, stacked, 5, "header in line 4");
-
-	assert_load(as_json, "item,colour\n\nbolt,red\n\nnut,blue\n\ncap,red,late,ask\na,b,c,d\ne,f,g,h\ni,j,k,l\n",
-		    0, "may be a table of their own");
-	assert_load(as_json,
-		    "# Towns, by age\n# Census, May\nSource,Census\n\nname,town,age\na,b,1\nc,d,2\ne,f,3\n", 6,
-		    "header in line 5");
+		    "the header has 2");
+	assert_load((struct rows_options){.key_column = "name", .row_as_json = true}, stacked, 5,
+		    "line 4 is a header");
 }
 
 static void a_list_whose_last_rows_have_remarks_is_no_title(void **state)
@@ -191,9 +180,10 @@ static void a_list_whose_last_rows_have_remarks_is_no_title(void **state)
 
 static void published_tables_keep_their_notes_and_years(void **state)
 {
-	assert_load(as_json, "Source,Census,\n\nUpdated,2026-05-01,\n\nName,Code,1960,1961,\nNorway,NO,3.5,3.6,\n",
-		    6, "header in line 5");
-	assert_load(as_json, "Population\ncountry,2020,2021\nNorway,5.3,5.4\n", 3, "header in line 2");
+	assert_load((struct rows_options){.key_column = "Code", .row_as_json = true},
+		    "Source,Census,\n\nUpdated,2026-05-01,\n\nName,Code,1960,1961,\nNorway,NO,3.5,3.6,\n", 6,
+		    "line 5 is a header");
+	assert_load(as_json, "Population\ncountry,2020,2021\nNorway,5.3,5.4\n", 3, "line 2 is a header");
 }
 
 int main(void)

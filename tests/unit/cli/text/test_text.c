@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "base/types.h"
+#include "base/utf8.h"
 #include "cli/text/text.h"
 
 static void a_duration_needs_its_unit(void **state)
@@ -101,10 +102,10 @@ static void only_well_formed_utf8_counts_as_text(void **state)
 		"\x80", "\xC3",     "\xC0\x80",         "\xC1\xBF",         "\xE0\x80\x80",     "\xED\xA0\x80",
 		"\xFF", "\xE2\x82", "\xF4\x90\x80\x80", "\xF0\x80\x80\x80", "\xF5\x80\x80\x80", "a\xC3z"};
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++)
-		assert_true(text_is_utf8(slice_str(good[i])));
+		assert_true(utf8_is_valid(slice_str(good[i])));
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
-		assert_false(text_is_utf8(slice_str(bad[i])));
-	assert_true(text_is_utf8(slice_of("a\0b", 3)));
+		assert_false(utf8_is_valid(slice_str(bad[i])));
+	assert_true(utf8_is_valid(slice_of("a\0b", 3)));
 }
 
 static void the_nearest_word_is_the_likely_one(void **state)
