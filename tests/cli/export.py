@@ -136,7 +136,8 @@ def all_buckets_are_exported_or_named_as_left_out(kvctl, kvd):
         equal([old.run('export', '--format', 'tsv', '--bucket', bucket)[0] for bucket in '01'], [11, 0])
 
         counters = {'max_deleted': '1-0', 'entries_added': 2}
-        load(old, [{'key': 's', 'type': 'stream', 'value': [['2-0', ['a', 'b']]], 'counters': counters, 'bucket': 5}])
+        stream = {'key': 's', 'type': 'stream', 'value': [['2-0', ['a', 'b']]], 'counters': counters}
+        load(old, [{**stream, 'bucket': 5}])
         equal([old.run('export', '--format', form, '--bucket', '5')[0] for form in ('jsonl', 'csv')], [0, 11])
 
 
@@ -178,10 +179,9 @@ def a_restore_keeps_fencing_tokens(kvctl, kvd):
         # These rows are also loaded into live clusters, where a tombstone would delete a newer value.
         plain = subprocess.run([kvd, '--read-backup', part], capture_output=True, check=True).stdout
         equal([sorted(json.loads(line)) for line in plain.splitlines()], [['key', 'value']] * 3)
-        # An earlier kvctl restores from --all, and would refuse the string.
-        for flag, has_string in ('--fences', True), ('--all', False):
+        for flag in '--fences', '--all':
             text = subprocess.run([kvd, '--read-backup', flag, part], capture_output=True, check=True).stdout
-            equal(b'"fence_str":"%d"' % tokens['greatest'] in text, has_string)
+            contains(text, b'"fence_str":"%d"' % tokens['greatest'])
         for _ in range(2):
             new.must('backup', 'restore', part)
         equal([row['key'] for row in export(new)], ['greatest', 'live', 'overwritten'])

@@ -15,8 +15,8 @@ from helpers.cluster import Cluster, Skipped, contains, equal, run_tests, stretc
 from helpers.terminal import Terminal
 
 # Each is completed from its first two characters.
-KEYS = ['k1 $(touch RAN) `touch RAN` (touch RAN)', 'k2\'; touch RAN; \'"; touch RAN; "', 'k3 !! ~ * {a,b} [c] # é & >RAN',
-        'k4\\', 'k5\\$HOME\\\\:a=b@c', "k6'"]
+KEYS = ['k1 $(touch RAN) `touch RAN` (touch RAN)', 'k2\'; touch RAN; \'"; touch RAN; "',
+        'k3 !! ~ * {a,b} [c] # é & >RAN', 'k4\\', 'k5\\$HOME\\\\:a=b@c', "k6'"]
 UNTYPABLE = [b'u\x01$(touch RAN)', b'u\xe9`touch RAN`', b'u\tone', b'u\nput', b'u\xc2\x9b', b':files', b'--yes']
 STARTS = {'bash': (['--norc', '-i'], '. <(kvctl completion bash)'),
           'zsh': (['-f', '-i'], 'autoload -Uz compinit; compinit -u -D; source <(kvctl completion zsh)'),
@@ -33,15 +33,22 @@ def program(name):
 def tab_inserts_the_key(c, shell):
     flags, start = STARTS[shell]
     path = c.path('bin') + ':' + os.environ['PATH']
-    with Terminal(c, *flags, program=program(shell), PATH=path, HOME=c.base, LC_ALL='C.UTF-8', INPUTRC='/dev/null') as t:
+    variables = {'PATH': path, 'HOME': c.base, 'LC_ALL': 'C.UTF-8', 'INPUTRC': '/dev/null'}
+    with Terminal(c, *flags, program=program(shell), **variables) as t:
         def run(line):
             t.send(line + '; echo en""ded\r')
-            return t.expect('ended\n', stretched(30))
+            return t.expect('ended\n', stretched(15))
 
         def gets(typed, number):
-            """The cluster may not answer a Tab in time, and then leaves a quote open, which the second line closes."""
-            for _ in range(10):
-                said = run(f'kvctl get --bucket {typed}\t')
+            """The cluster may not answer a Tab in time, which can leave a quote open."""
+            said = None
+            for _ in range(5):
+                try:
+                    said = run(f'kvctl get --bucket {typed}\t')
+                except AssertionError as error:
+                    said = str(error)
+                    t.send('\x03')
+                    continue
                 if f'value-{number}' in said:
                     return True
             return said

@@ -78,7 +78,8 @@ def every_format_carries_collections_with_their_ttl(c):
     for number, (source, form) in enumerate((s, f) for s in ('30', '31') for f in ('jsonl', 'csv', 'tsv', 'raw')):
         words = 'export', '--bucket', source, *(['--raw'] if form == 'raw' else ['--format', form])
         text = wait_for('all rows', lambda w=words: (out := c.must(*w)).count(b'\n') >= len(VALUES) and out)
-        c.must('load', '-', '--bucket', str(40 + number), *STRONG, *(TSV_EXPORT if form == 'tsv' else []), stdin=text)
+        flags = TSV_EXPORT if form == 'tsv' else []
+        c.must('load', '-', '--bucket', str(40 + number), *STRONG, *flags, stdin=text)
         rows = c.json('scan', '--bucket', str(40 + number), *STRONG)
         equal((form, values_of(rows), {'expires_ms' in row for row in rows}), (form, VALUES, {source == '30'}))
 
