@@ -2,7 +2,6 @@
 /* upgrade status, upgrade finalize. */
 #include <kv/admin.h>
 
-#include "base/feature.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
