@@ -53,10 +53,10 @@ def catch_up(kvd: Any, keys: int) -> float:
     """A node misses one write of every key and returns. Keys a second, from the first delivered hint on."""
     rows = os.path.join(kvd.dir, 'rows.tsv')
     write_rows(rows, keys)
-    kvd.kvctl('load', rows)
+    kvd.kvctl('load', rows, '-c', 'eventual')
 
     kvd.dev('kill', 'n3')
-    kvd.kvctl('load', rows)
+    kvd.kvctl('load', rows, '-c', 'eventual')
     pending = meter(kvd, 'kvd_hints_pending', 'n1', 'n2')
     servers.wait_for('a hint for every key', lambda: pending() >= keys, 20)  # each follows a timeout
 

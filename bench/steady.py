@@ -25,7 +25,7 @@ MODERATE_PART = 5  # of the seconds
 
 def overwrite(node: Any, title: str, seconds: int, *flags: object) -> float:
     """Prints a line, and returns the successful puts a second."""
-    argv = [node.tools.path('cli/kvctl'), 'bench', '-e', node.addresses, '--mix', 'put=1', '--threads', 1,
+    argv = [node.tools.path('cli/kvctl'), 'bench', '-e', node.addresses, '--mix', 'put@eventual=1', '--threads', 1,
             '--key-size', servers.KEY_SIZE, '--duration', f'{seconds}s', '--interval', '1s', '-o', 'jsonl', *flags]
     done = subprocess.run(list(map(str, argv)), capture_output=True, text=True, env=node.environment())
     if not done.stdout:

@@ -173,7 +173,7 @@ static const struct command table[] = {
 	 "partition by partition, unless --from, --to or --reverse makes kvctl sort them.\n"
 	 "-c eventual reads one replica, which may have missed writes. -c strong reads a quorum:\n"
 	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"
-	 "Without -c, the bucket's default level applies if it has one, and otherwise eventual.\n"
+	 "Without -c, the bucket's default level applies if it has one, and otherwise strong.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
 	 FLAGS(ASK, PAGES, FLAG_LIMIT, FLAG_CURSOR, FLAG_KEYS_ONLY, FLAG_FROM, FLAG_TO, FLAG_REVERSE,
 	       FLAG_COUNT_ONLY, FLAG_PREFIX, FLAG_SESSION_FILE),

@@ -16,7 +16,7 @@ import sys
 import tempfile
 
 PUTS = 5000
-LOAD = ('--keys', '50000', '--size', '100', '--ratio', '1:0', '--inflight', '64')
+LOAD = ('--keys', '50000', '--size', '100', '--ratio', '1:0', '--inflight', '64', '-c', 'eventual')
 CACHES = ('--cache-sim=yes', '--I1=32768,8,64', '--D1=32768,8,64', '--LL=524288,8,64')
 EVENTS = ('Ir', 'I1mr', 'D1mr', 'D1mw', 'ILmr', 'DLmr', 'DLmw')
 

@@ -5,6 +5,7 @@
 
 #include <stdarg.h>
 
+#include "base/advice.h"
 #include "cli/ctl/password.h"
 #include "cli/ctl/policy.h"
 #include "cli/ctl/receipt.h"
@@ -14,13 +15,21 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 17 };
+enum { SETTINGS = 18 };
+
+/** The variable NAME, or "". It is a choice of consistency for reads and writes alike, although its flag is for only one of them. */
+static const char *choice_variable(const struct ctl *ctl, const char *name)
+{
+	bool has_levels = ctl->command && flags_have(ctl->command->flags, FLAG_CONSISTENCY);
+	const char *text = has_levels || ctl->shared ? getenv(name) : NULL;
+	return text ? text : "";
+}
 
 /** The client's setting `replies`, or "". All lines of a shell have the same, so that they share its client. */
 static const char *default_replies(const struct ctl *ctl)
 {
 	if (!args_given(&ctl->args, FLAG_REPLIES) || args_typed(&ctl->args, FLAG_REPLIES))
-		return "";
+		return choice_variable(ctl, "KVCTL_REPLIES");
 
 	bool reads = ctl->command && flags_have(ctl->command->flags, FLAG_REPLIES);
 	return reads || ctl->shared ? replies_name(ctl->args.replies) : "";
@@ -52,6 +61,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"insecure", args->insecure ? "true" : "false"},
 		{"types", "true"},
 		{"omit_large", "true"},
+		{"acks", choice_variable(ctl, "KVCTL_ACKS")},
 		{"replies", default_replies(ctl)},
 		{"wait_throttled", loads ? "true" : "false"},
 	};
@@ -171,13 +181,23 @@ enum kv_replies ctl_replies(const struct ctl *ctl)
 	return args_typed(&ctl->args, FLAG_REPLIES) ? ctl->args.replies : KV_REPLIES_DEFAULT;
 }
 
+/** True if the user has said anything about consistency. */
+static bool has_choice(const struct ctl *ctl)
+{
+	const struct args *args = &ctl->args;
+	return args->level != KV_LEVEL_DEFAULT || args->acks != KV_ACKS_DEFAULT ||
+	       args->replies != KV_REPLIES_DEFAULT || args->no_sync || ctl->session;
+}
+
 struct kv_options ctl_options(const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.bucket = ctl->args.bucket;
+	options.level = ctl->args.level;
 	/* bench reports its level, so it leaves that to a bucket only if it is given one. */
 	bool pinned = flags_have(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
-	options.level = pinned || args_given(&ctl->args, FLAG_CONSISTENCY) ? ctl->args.level : KV_LEVEL_DEFAULT;
+	if (pinned && options.level == KV_LEVEL_DEFAULT)
+		options.level = has_choice(ctl) ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
 	options.acks = ctl->args.acks;
 	options.replies = ctl_replies(ctl);
 	/* --acks refines a level that comes from the environment or a context. */
@@ -268,6 +288,7 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		options.receipt = true; /* to say whether the write is held, or was made strong */
 	bool by_policy = policy_writes_are_strong(&ctl->policy) || (ctl->policy.strong_writes && options.acks);
 	bool prefers = by_policy && (ctl->policy.strong_writes || !options.session) && options.acks != KV_ACKS_ANY;
+	prefers |= !has_choice(ctl) && ctl->policy.level == KV_LEVEL_DEFAULT && ctl->policy.acks == KV_ACKS_DEFAULT;
 	ctl->always_strong = options.level == KV_LEVEL_STRONG;
 	ctl->strong_write =
 		ctl->always_strong || (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
@@ -345,6 +366,19 @@ static void tell_default(const struct ctl *ctl)
 		ctl->args.endpoints);
 }
 
+void ctl_advise_of_level(const struct ctl *ctl, const struct kv_error *err)
+{
+	static bool told;
+	if (told || !strstr(err->message, ADVICE_DEFAULT_LEVEL) ||
+	    !flags_have(ctl->command->flags, FLAG_CONSISTENCY))
+		return;
+	told = true;
+	ctl_say(ctl,
+		"to do without a quorum, and risk stale reads and lost writes, pass -c eventual or set KVCTL_CONSISTENCY=eventual. "
+		"For all clients, run kvctl bucket set NAME -c eventual, or if the bucket has no name, kvctl bucket create NAME --number %u -c eventual",
+		ctl->args.bucket);
+}
+
 int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err)
 {
 	fprintf(stderr, "kvctl %s: ", ctl->command->name);
@@ -356,6 +390,7 @@ int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err
 		add_doubt ? " (the write may have been applied, or may still be)" : "");
 	if (err->status == KV_UNAVAILABLE && !has_reached_a_node(ctl))
 		tell_default(ctl);
+	ctl_advise_of_level(ctl, err);
 	return ctl_exit_code(err);
 }
 

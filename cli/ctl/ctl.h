@@ -90,6 +90,9 @@ unsigned ctl_timeout_ms(const struct ctl *ctl);
 /** Tells an error and gives its exit code. WHAT names what failed, a key or a node; NULL: nothing to add. */
 int ctl_fail(const struct ctl *ctl, const char *what, const struct kv_error *err);
 
+/** If ERR blames the default level, says how to choose another with kvctl. It does so once, and ctl_fail calls it. */
+void ctl_advise_of_level(const struct ctl *ctl, const struct kv_error *err);
+
 /** The same. If ERR is a lack of nodes, it also prints CURE, unless that is NULL. */
 int ctl_fail_with_cure(struct ctl *ctl, const char *what, const struct kv_error *err, const char *cure);
 

@@ -64,8 +64,8 @@
 	\
 	/* Requests on a key */ \
 	PART(CONSISTENCY, level, (&args->level, &args->staleness_ms), "consistency", \
-	     "strong, eventual (default), available, session or bounded=TIME", .letter = 'c', .value = "LEVEL", \
-	     .environment = true, .initial = "eventual", .choices = "strong eventual available session bounded=") \
+	     "strong (default), eventual, available, session or bounded=TIME", .letter = 'c', .value = "LEVEL", \
+	     .environment = true, .choices = "strong eventual available session bounded=") \
 	FLAG(ACKS, acks, acks, "acks", \
 	     "acks of an eventual write: any, 1 (default), local, majority, each or all", \
 	     .value = "N", .environment = true, .choices = "any 1 local majority each all") \

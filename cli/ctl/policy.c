@@ -10,12 +10,19 @@ bool policy_writes_are_strong(const struct kv_bucket_policy *policy)
 	return policy->strong_writes && (policy->acks != KV_ACKS_ANY || policy->level == KV_LEVEL_DEFAULT);
 }
 
+/** True if requests that choose nothing are strong, because BUCKET has chosen nothing either. */
+static bool is_unchosen(const struct kv_bucket *bucket)
+{
+	return bucket->policy->level == KV_LEVEL_DEFAULT && bucket->policy->acks == KV_ACKS_DEFAULT &&
+	       kv_bucket_replies(bucket) == KV_REPLIES_DEFAULT;
+}
+
 static void describe_reads(const struct kv_bucket *bucket, struct buf *out)
 {
 	const struct kv_bucket_policy *policy = bucket->policy;
 	if (kv_bucket_is_available(bucket)) {
 		buf_append_str(out, "reads are current while there is a quorum");
-	} else if (policy->level == KV_LEVEL_STRONG) {
+	} else if (policy->level == KV_LEVEL_STRONG || is_unchosen(bucket)) {
 		buf_append_str(out, "reads are strong and need a quorum");
 	} else if (policy->level == KV_LEVEL_SESSION) {
 		buf_append_str(out, "reads see their session's writes");
@@ -38,7 +45,7 @@ static const char *describe_writes(const struct kv_bucket *bucket)
 	const struct kv_bucket_policy *policy = bucket->policy;
 	if (kv_bucket_is_available(bucket))
 		return "writes, also Redis commands that read first, work on the last node";
-	if (policy_writes_are_strong(policy))
+	if (policy_writes_are_strong(policy) || is_unchosen(bucket))
 		return "writes are strong and need a quorum";
 	if (policy->acks == KV_ACKS_ANY)
 		return "plain writes are eventual and work on the last node";

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 
+/** True if POLICY makes a write strong that has chosen something other than its level. */
 bool policy_writes_are_strong(const struct kv_bucket_policy *policy);
 
 /** Appends a clause such as "reads are eventual and may be stale; writes are strong and need a quorum". */

@@ -33,6 +33,7 @@ void row_writer_note_failure(struct row_writer *w, const struct ticket *ticket, 
 	text_escape_all(&what, slice_of(ticket->key.data, MIN(ticket->key.size, (size_t)KEY_SHOWN)));
 	buf_printf(&what, "%s: %s", ticket->key.size > KEY_SHOWN ? "..." : "", kv_status_name(err->status));
 	say_line(w, ticket->line, buf_cstr(&what), *err->message ? err->message : kv_status_text(err->status));
+	ctl_advise_of_level(w->ctl, err);
 	w->failed++;
 	if (err->status != KV_TOO_LARGE && err->status != KV_INVALID)
 		w->setback = err->status;

@@ -299,6 +299,7 @@ static uint32_t count_left(const struct verify_end *e, struct kv_error *err)
 	struct kv_error why;
 	uint32_t left = 0;
 	o.bucket = e->load->bucket;
+	o.level = KV_LEVEL_EVENTUAL;
 	o.timeout_ms = e->timeout_ms;
 	if (kv_scan_open(e->client, &o, &scan, &why) == KV_OK) {
 		while (kv_scan_next(scan, &entry, &why) == KV_OK)

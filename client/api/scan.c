@@ -81,7 +81,7 @@ static enum kv_status settle_replies(const struct kv_config *config, struct kv_s
 	return KV_OK;
 }
 
-/** KV_LEVEL_DEFAULT may remain. The node then applies the bucket's level to the index, and a walk is eventual. */
+/** KV_LEVEL_DEFAULT may remain. The node then decides (replication/bucket/policy.h). */
 static enum kv_status settle_level(const struct kv_config *config, struct kv_scan_options *o, struct kv_error *err)
 {
 	bool one_replica = reads_one_replica(o);
@@ -166,6 +166,9 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 		walk->request.session = slice_of(scan->token, session_scan_token(o->session, scan->token));
 	options_set_replies(&walk->client->engine.config, o->replies, &walk->request);
 	walk->request.replies_open = o->replies == KV_REPLIES_DEFAULT;
+	/* A node takes any acks for a choice, and still applies the bucket's level and replies. */
+	if (o->level == KV_LEVEL_DEFAULT && (o->session || options_config_has_choice(&walk->client->engine.config)))
+		walk->request.acks = ACKS_ONE;
 	walk->route_hash = rng_entropy();
 	walk->node = o->node;
 	enum kv_status status = map_get(walk->client, o->timeout_ms, &walk->map, err);

@@ -30,8 +30,6 @@ static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 	KV_ASSERT(!walk->page);
 	struct msg m = {.request = walk->request};
 	scan_pager_fill(&walk->pager, hash_partition(walk->route_hash, scan_walk_map(walk)->partitions), &m);
-	if (!walk->pager.indexed && m.request.level != LEVEL_STRONG && m.request.level != LEVEL_SESSION)
-		m.request.level = LEVEL_EVENTUAL;
 
 	enum request_target target = walk->node != KV_NODE_NONE ? TARGET_NODE : TARGET_ROW;
 	struct call call;

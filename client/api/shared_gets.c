@@ -17,17 +17,18 @@ struct shared {
 	char address[ADDRESS_SIZE_MAX]; /* of the node that has replied */
 };
 
-static bool can_share(const struct kv_options *o, size_t count)
+static bool can_share(const struct kv_options *o, const struct call *first)
 {
 	/* A weaker read seldom asks another node. */
 	if (o->level != KV_LEVEL_STRONG)
 		return false;
 
-	/* Each get has its own. */
-	if (o->receipt || o->timeline || o->traceparent || o->session)
+	/* Only a get of its own finds out whether its bucket makes it weaker. */
+	if (first->request.msg.request.open.unchosen)
 		return false;
 
-	return count >= KEYS_MIN;
+	/* Each get has its own. */
+	return !o->receipt && !o->timeline && !o->traceparent && !o->session;
 }
 
 /* ---- Pauses. Threads that race only make one longer or shorter ---- */
@@ -134,7 +135,7 @@ size_t shared_gets_try(struct kv_client *client, const struct kv_options *option
 	const struct kv_config *config = &client->engine.config;
 	bool has_timeout = options->timeout_ms != 0 || config->has_timeout;
 	uint32_t timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : config->timeout_ms;
-	if (!can_share(options, count) || timeout_ms < TIMEOUT_MIN_MS || sits_out(client))
+	if (count < KEYS_MIN || !can_share(options, calls[0]) || timeout_ms < TIMEOUT_MIN_MS || sits_out(client))
 		return count;
 
 	usec_t began_us = clock_mono_us();

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/defaults.h"
 
+#include "base/advice.h"
 #include "base/hash.h"
 #include "client/engine/engine.h"
 #include "proto/keyhash.h"
+#include "proto/request_facts.h"
 
 enum {
 	KNOWN_MAX = 2 * BUCKETS_MAX, /* then the cache starts over */
@@ -92,6 +94,51 @@ static void follow_availability(const struct kv_config *config, struct request *
 	r->msg.request.may_hold = r->could_hold && (given->may_hold || config->may_hold);
 }
 
+/** True if R, prepared from GIVEN, is strong only because its caller has chosen nothing. */
+static bool is_unchosen(const struct kv_config *config, const struct request *r, const struct kv_options *given)
+{
+	bool is_always_strong =
+		opcode_has(r->msg.opcode, IS_STRONG) || options_has_condition(given) || given->fence;
+	return !is_always_strong && options_are_unchosen(config, given);
+}
+
+static enum msg_level level_under(const struct request *r, uint64_t packed)
+{
+	const struct defaults_open *open = &r->msg.request.open;
+	struct bucket_policy policy = defaults_unpack(packed);
+	if (open->unchosen && !policy_has_choice(&policy))
+		return LEVEL_STRONG;
+
+	if (!open->level)
+		policy.level = LEVEL_DEFAULT;
+	policy.strong_writes &= open->strong;
+	if (!open->acks)
+		policy.acks = (enum msg_acks)open->own_acks;
+	enum msg_level level = defaults_level(&policy, request_is_write(r));
+	/* A write that asks for availability itself is refused, rather than made to wait for a quorum. */
+	if (level == LEVEL_STRONG && open->own_acks == ACKS_ANY)
+		level = LEVEL_DEFAULT;
+	return level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
+}
+
+/** R is strong so far. Notes what it is in a bucket that has chosen something, but not everything. */
+static void follow_unchosen(const struct kv_config *config, struct request *r)
+{
+	struct msg_request *m = &r->msg.request;
+	KV_ASSERT(m->level == LEVEL_STRONG);
+	m->open.own_level = (uint8_t)config->level;
+	m->open.own_acks = request_is_write(r) ? (uint8_t)config->acks : ACKS_DEFAULT;
+
+	/* The first try of a weak ID has chosen for its repeats. */
+	m->open.unchosen = !r->id_given || request_id_label(m->rid) != REQUEST_WEAK;
+	if (m->open.unchosen)
+		return;
+
+	m->level = (enum msg_level)m->open.own_level;
+	m->acks = (enum msg_acks)m->open.own_acks;
+	r->safety = retry_safety_of_write(m->level);
+}
+
 void defaults_follow(const struct kv_config *config, struct request *r, const struct kv_options *given)
 {
 	static const struct kv_options none = KV_OPTIONS_INIT;
@@ -102,7 +149,8 @@ void defaults_follow(const struct kv_config *config, struct request *r, const st
 	if (!given)
 		given = &none;
 	follow_availability(config, r, given);
-	if (m->level == LEVEL_STRONG)
+	bool unchosen = is_unchosen(config, r, given);
+	if (m->level == LEVEL_STRONG && !unchosen)
 		return;
 	bool writes = request_is_write(r), unnamed = given->level == KV_LEVEL_DEFAULT && !given->no_sync;
 	enum request_label label = request_id_label(m->rid);
@@ -122,6 +170,8 @@ void defaults_follow(const struct kv_config *config, struct request *r, const st
 				       .own_no_sync = m->no_sync,
 				       .own_level = (uint8_t)m->level,
 				       .own_acks = (uint8_t)m->acks};
+	if (unchosen)
+		follow_unchosen(config, r);
 	if (open->level || open->acks || open->strong)
 		m->defaults = DEFAULTS_NONE;
 }
@@ -133,22 +183,6 @@ static bool follows(const struct request *r)
 	       r->msg.request.defaults != 0;
 }
 
-static enum msg_level level_under(const struct request *r, uint64_t packed)
-{
-	const struct defaults_open *open = &r->msg.request.open;
-	struct bucket_policy policy = defaults_unpack(packed);
-	if (!open->level)
-		policy.level = LEVEL_DEFAULT;
-	policy.strong_writes &= open->strong;
-	if (!open->acks)
-		policy.acks = (enum msg_acks)open->own_acks;
-	enum msg_level level = defaults_level(&policy, request_is_write(r));
-	/* A write that asks for availability itself is refused, rather than made to wait for a quorum. */
-	if (level == LEVEL_STRONG && open->own_acks == ACKS_ANY)
-		level = LEVEL_DEFAULT;
-	return level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
-}
-
 static void apply(struct request *r, uint64_t packed)
 {
 	const struct defaults_open *open = &r->msg.request.open;
@@ -157,7 +191,7 @@ static void apply(struct request *r, uint64_t packed)
 	bool writes = request_is_write(r);
 	m->defaults = defaults_echo(packed);
 	m->level = level_under(r, packed);
-	if (!writes) /* so only the level is open, and without a policy it is eventual */
+	if (!writes) /* so only the level is open */
 		m->staleness_ms = policy.staleness_ms;
 	/* A write that may have been applied keeps its time, which a newer token could be ahead of. */
 	if (r->session ? !r->maybe_applied : m->level == LEVEL_SESSION)
@@ -186,7 +220,10 @@ static void reapply(struct request *r, uint64_t packed)
 	struct engine *e = r->engine;
 	struct msg_request *m = &r->msg.request;
 	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->id_given)) {
-		m->defaults = defaults_echo(packed); /* strong meets every policy */
+		m->defaults = defaults_echo(packed);
+		/* The reads of the bucket's session must see it. */
+		if (!r->session && level_under(r, packed) == LEVEL_SESSION)
+			defaults_set_session(r, e, e->session);
 		return;
 	}
 	apply(r, packed);
@@ -195,6 +232,17 @@ static void reapply(struct request *r, uint64_t packed)
 		r->has_time = false;
 	if (request_is_write(r) && m->level != LEVEL_STRONG)
 		e->clock.eventual = MAX(e->clock.eventual, m->t0);
+}
+
+/** True if the strong write R only guessed that its bucket has no policy, and PACKED has it wait for more than a quorum. */
+static bool falls_short(const struct request *r, uint64_t packed)
+{
+	const struct msg_request *m = &r->msg.request;
+	if (m->level != LEVEL_STRONG || m->defaults != DEFAULTS_NONE || level_under(r, packed) == LEVEL_STRONG)
+		return false;
+
+	enum msg_acks acks = defaults_unpack_acks(packed);
+	return acks == ACKS_ALL || acks == ACKS_EACH;
 }
 
 enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
@@ -209,11 +257,38 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 	/* Not so for id_given: an ID without a label has no level, and a new client repeats a strong write by this path. */
 	if (r->maybe_applied && m->level != LEVEL_STRONG && level_under(r, packed) == LEVEL_STRONG)
 		return DEFAULTS_IN_DOUBT;
+	if (r->maybe_applied && falls_short(r, packed))
+		return DEFAULTS_FALLS_SHORT;
 	reapply(r, packed);
 	if (m->open.learned == LEARNED_MAX)
 		return DEFAULTS_GO_ON;
 	m->open.learned++;
 	return DEFAULTS_RESEND;
+}
+
+/** True if the node's last reply to R may be due to a missing quorum. */
+static bool has_missed_quorum(const struct request *r)
+{
+	if (!r->reply || r->reply->msg.opcode != r->msg.opcode)
+		return false;
+
+	return result_may_lack_quorum(&r->reply->msg.result);
+}
+
+void defaults_explain(struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+	if (!m->open.unchosen || m->level != LEVEL_STRONG || status_class(r->error.status) == STATUS_DONE)
+		return;
+
+	/* The bucket may have chosen strong, or accept no weaker write. */
+	struct bucket_policy policy = defaults_unpack(m->defaults);
+	if (policy_has_choice(&policy) || (policy.strong_writes && request_is_write(r)) || !has_missed_quorum(r))
+		return;
+
+	static const char advice[] = "; " ADVICE_DEFAULT_LEVEL;
+	char *message = r->error.message;
+	memcpy(message + strnlen(message, sizeof r->error.message - sizeof advice), advice, sizeof advice);
 }
 
 static void remember_bucket(struct defaults_cache *cache, const struct catalog_change *item)

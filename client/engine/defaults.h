@@ -6,6 +6,7 @@
  * that leaves something to its bucket takes the cached defaults, or none, and names them. A node that has other defaults
  * does nothing and returns them. The request takes those and is sent again, which costs one round trip for each bucket and
  * change. The lookup or creation of a bucket fills the cache too, so the first write has its level.
+ * Without defaults, a request whose caller has chosen nothing is strong, as on a node (replication/bucket/policy.h).
  *
  * Retries name the defaults too, so no write is acknowledged below the policy. Only strong tries recognize each other, so
  * a write that may have been applied never changes between strong and the other levels: a strong one stays strong, and
@@ -44,13 +45,17 @@ void defaults_follow(const struct kv_config *config, struct request *r, const st
 void defaults_apply(struct request *r);
 
 enum defaults_next {
-	DEFAULTS_GO_ON,    /* the reply is handled like any other */
-	DEFAULTS_RESEND,   /* with the new defaults */
-	DEFAULTS_IN_DOUBT, /* the write must be strong, but may have been applied at a weaker level */
+	DEFAULTS_GO_ON,       /* the reply is handled like any other */
+	DEFAULTS_RESEND,      /* with the new defaults */
+	DEFAULTS_IN_DOUBT,    /* the write must be strong, but may have been applied at a weaker level */
+	DEFAULTS_FALLS_SHORT, /* the write needs more acks than a quorum, but may have been applied as a strong one */
 };
 
 /** If REPLY corrects the defaults of R, caches the new ones and applies them as far as that is safe. */
 enum defaults_next defaults_learn(struct request *r, const struct msg *reply);
+
+/** R has failed. If it has lacked a quorum that nobody has asked for, adds to its error how to do without. */
+void defaults_explain(struct request *r);
 
 /** R has succeeded with REPLY. If it has looked up or created buckets, caches their defaults. */
 void defaults_overhear(const struct request *r, const struct msg *reply);

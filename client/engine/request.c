@@ -154,6 +154,7 @@ void request_finish(struct request *r, bool answered_in_doubt)
 	if (r->error.status != KV_OK) {
 		judge_cluster(r);
 		locality_explain(r);
+		defaults_explain(r);
 	}
 	enum kv_status status = r->error.status;
 	bool ok = status_class(status) == STATUS_DONE;

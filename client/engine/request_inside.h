@@ -19,6 +19,9 @@ enum {
 		3000, /* twice the longest wait of a node for its clock; a node that takes longer may be stuck */
 };
 
+#define STRONG_TRY_TEXT                                                                                            \
+	"a strong try got no response, and the bucket's acks ask for more than a quorum; write the key again"
+
 #define WEAK_TRY_TEXT                                                                                              \
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 

@@ -446,8 +446,9 @@ void request_take_answer(struct request *r)
 		return;
 	}
 	enum defaults_next next = defaults_learn(r, &reply->msg);
-	if (next == DEFAULTS_IN_DOUBT) {
-		request_set_error(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
+	if (next == DEFAULTS_IN_DOUBT || next == DEFAULTS_FALLS_SHORT) {
+		request_set_error(r, KV_IN_DOUBT, "%s",
+				  next == DEFAULTS_IN_DOUBT ? WEAK_TRY_TEXT : STRONG_TRY_TEXT);
 		request_finish(r, /* answered_in_doubt= */ true);
 		return;
 	}

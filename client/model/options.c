@@ -233,6 +233,7 @@ enum kv_status kv_config_set(struct kv_config *config, const char *key, const ch
 		config->has_timeout |= status == KV_OK && field == &config->timeout_ms;
 		config->has_connect_timeout |= status == KV_OK && field == &config->connect_timeout_ms;
 		config->has_level |= status == KV_OK && field == &config->level;
+		config->has_staleness |= status == KV_OK && field == &config->staleness_ms;
 		config->has_acks |= status == KV_OK && field == &config->acks;
 		return status;
 	}
@@ -270,6 +271,22 @@ enum kv_status options_check_timeout(unsigned given_ms, struct kv_error *err)
 bool options_has_condition(const struct kv_options *o)
 {
 	return o->if_absent || o->if_present || o->expected || o->expected_hash;
+}
+
+bool options_config_has_choice(const struct kv_config *config)
+{
+	return config->has_level || config->has_acks || config->replies != KV_REPLIES_DEFAULT || config->no_sync ||
+	       config->has_staleness;
+}
+
+bool options_are_unchosen(const struct kv_config *config, const struct kv_options *given)
+{
+	if (options_config_has_choice(config))
+		return false;
+
+	return given->level == KV_LEVEL_DEFAULT && given->acks == KV_ACKS_DEFAULT &&
+	       given->replies == KV_REPLIES_DEFAULT && !given->no_sync && given->staleness_ms == 0 &&
+	       !given->session;
 }
 
 bool options_allow_strong(enum kv_level level)
@@ -361,7 +378,7 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 		return client_error(
 			err, KV_INVALID,
 			"conditions, fencing tokens, increments, appends and outcomes need the level strong");
-	if (strong_only) {
+	if (strong_only || options_are_unchosen(config, o)) {
 		o->level = KV_LEVEL_STRONG;
 	} else if (o->level == KV_LEVEL_DEFAULT) {
 		o->level = o->session ? KV_LEVEL_SESSION : (enum kv_level)config->level;

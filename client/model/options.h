@@ -30,13 +30,14 @@ struct kv_config {
 	char name[NAME_SIZE_MAX + 1];
 	char zone[NAME_SIZE_MAX + 1];   /* of the client; empty: not known */
 	char region[NAME_SIZE_MAX + 1]; /* empty: that of the first node */
-	uint32_t level;                 /* enum kv_level, never default */
+	uint32_t level;                 /* enum kv_level, never default; it applies unless options_are_unchosen */
 	uint32_t acks;                  /* enum kv_acks, never default */
 	bool has_level, has_acks;       /* they were set, and so override the defaults of buckets */
 	uint32_t replies;               /* enum kv_replies; default: the bucket decides */
 	uint32_t no_sync;               /* 0 or 1 */
 	uint32_t may_hold;              /* the same */
 	uint32_t staleness_ms;
+	bool has_staleness; /* it was set */
 	uint32_t timeout_ms;
 	bool has_timeout; /* it was set, and so covers logins and transactions of any size */
 	uint32_t wait_transfers;
@@ -82,6 +83,12 @@ bool options_allow_strong(enum kv_level level);
 
 /** KV_INVALID if LEVEL is available and ACKS contradicts it. */
 enum kv_status options_check_available(enum kv_level level, enum kv_acks acks, struct kv_error *err);
+
+/** True if the client has a setting that says something about consistency. */
+bool options_config_has_choice(const struct kv_config *config);
+
+/** True if neither the client nor the caller's options GIVEN do. Such a request is strong, unless its bucket has chosen. */
+bool options_are_unchosen(const struct kv_config *config, const struct kv_options *given);
 
 /** KV_INVALID if REPLIES is out of range, or asks for several replicas in a read at LEVEL, which is not eventual. */
 enum kv_status options_check_replies(enum kv_level level, enum kv_replies replies, struct kv_error *err);

@@ -55,10 +55,20 @@ static inline uint64_t defaults_echo(uint64_t packed)
 	return acks_need_regions(defaults_unpack_acks(packed)) ? packed | UINT64_C(1) << DEFAULTS_KNOWN_AT : packed;
 }
 
+/** False if P says nothing about consistency. Requests that say nothing either are then strong. */
+static inline bool policy_has_choice(const struct bucket_policy *p)
+{
+	return p->level != LEVEL_DEFAULT || p->acks != ACKS_DEFAULT || p->replies != REPLIES_DEFAULT;
+}
+
 static inline uint64_t defaults_pack(const struct bucket_policy *p)
 {
+	/* Nodes apply `replies` themselves. A client only has to know that they are a choice of the level eventual. */
+	bool names_only_replies = policy_has_choice(p) && p->level == LEVEL_DEFAULT && p->acks == ACKS_DEFAULT;
+	enum msg_level level = names_only_replies ? LEVEL_EVENTUAL : p->level;
+
 	return DEFAULTS_NONE | (p->strong_writes ? DEFAULTS_STRONG_WRITES : 0u) | defaults_pack_acks(p->acks) |
-	       (uint64_t)p->level << DEFAULTS_LEVEL_AT | (uint64_t)p->staleness_ms << DEFAULTS_STALENESS_AT;
+	       (uint64_t)level << DEFAULTS_LEVEL_AT | (uint64_t)p->staleness_ms << DEFAULTS_STALENESS_AT;
 }
 
 /** A level that this version does not know becomes strong. */
@@ -85,10 +95,11 @@ static inline enum msg_level defaults_level(const struct bucket_policy *p, bool 
 	return writes && p->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : p->level;
 }
 
-/** What a request leaves to its bucket, and what it is without a policy. Only in the client library; never sent. */
+/** What a request leaves to its bucket, and what it is if that leaves it open too. Only in the client library; never sent. */
 struct defaults_open {
 	bool level, acks;
-	bool strong; /* a write that becomes strong if the bucket requires it */
+	bool strong;   /* a write that becomes strong if the bucket requires it */
+	bool unchosen; /* its caller has chosen nothing, so it is strong unless the bucket has */
 	bool own_no_sync;
 	uint8_t own_level, own_acks;
 	uint8_t learned; /* times that a node has corrected it */

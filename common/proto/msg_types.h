@@ -112,7 +112,7 @@ struct carrier {
 };
 
 enum msg_level {
-	LEVEL_DEFAULT = 0, /* the bucket's default: eventual */
+	LEVEL_DEFAULT = 0, /* the bucket's, or else eventual; see also policy_resolve */
 	LEVEL_EVENTUAL = 1,
 	LEVEL_SESSION = 2,
 	LEVEL_BOUNDED = 3,

@@ -53,6 +53,13 @@ static inline bool request_is_local(const struct msg *m)
 	return r->replies == REPLIES_LOCAL && request_replies(m) == REPLIES_LOCAL;
 }
 
+/** True if a request may have failed with RESULT for lack of a quorum. */
+static inline bool result_may_lack_quorum(const struct msg_result *result)
+{
+	return result->status == KV_UNAVAILABLE ||
+	       (!result->busy && (result->status == KV_DEADLINE || result->status == KV_IN_DOUBT));
+}
+
 static inline uint32_t request_key_count(const struct msg *m)
 {
 	uint32_t traits = opcode_row(m->opcode).traits;

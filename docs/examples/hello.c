@@ -26,7 +26,7 @@ static int say_hello(struct kv_client *client)
 	struct kv_options strong = KV_OPTIONS_INIT;
 	struct kv_item item;
 	struct kv_error err;
-	strong.level = KV_LEVEL_STRONG;
+	strong.level = KV_LEVEL_STRONG; /* also the default, unless the client or the bucket has another */
 	strong.receipt = true;
 
 	/* Linearizable, and durable on a majority when this returns. */
@@ -47,7 +47,9 @@ static int say_hello(struct kv_client *client)
 	kv_item_release(&item);
 
 	/* Cheaper: from one replica, which may not have heard of the latest write yet. */
-	enum kv_status status = kv_get(client, NULL, key, &item, &err);
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
+	enum kv_status status = kv_get(client, &eventual, key, &item, &err);
 	if (status == KV_OK) {
 		printf("eventual read: %.*s\n", (int)item.value.size, (const char *)item.value.data);
 		kv_item_release(&item);

@@ -31,6 +31,42 @@ static bool accepts_any(const struct node_core *core, const struct msg_request *
 	       slice_equal(bucket->name, core->config.redis_bucket);
 }
 
+/* ---- What nobody has chosen ---- */
+
+/** True if the operation M says anything about its consistency. */
+static bool has_choice(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (request_level(m) != LEVEL_DEFAULT || r->available)
+		return true;
+
+	/* These have a meaning only below the level strong. */
+	return r->acks != ACKS_DEFAULT || r->replies != REPLIES_DEFAULT || r->no_sync || r->staleness_ms != 0 ||
+	       r->session.size > 0 || r->raw;
+}
+
+bool policy_resolve(const struct node_core *core, const struct msg *m, struct msg *ret)
+{
+	bool has_levels = m->opcode == OP_GET || m->opcode == OP_PUT || m->opcode == OP_DEL ||
+			  m->opcode == OP_SCAN || m->opcode == OP_RANGE;
+	if (!has_levels || has_choice(m))
+		return false;
+
+	/* The core will refuse it. */
+	if (!core->catalog)
+		return false;
+
+	/* A SCAN inherits no level, but must not be weaker in a strong bucket than in one that has chosen nothing. */
+	bool has_bucket = m->opcode != OP_SCAN || !m->request.all_buckets;
+	const struct bucket_policy *policy = has_bucket ? policy_of(core, m->request.bucket) : NULL;
+	if (policy && policy_has_choice(policy) && policy->level != LEVEL_STRONG)
+		return false;
+
+	*ret = *m;
+	ret->request.level = LEVEL_STRONG;
+	return true;
+}
+
 /* ---- What a request leaves to its bucket ---- */
 
 static bool inherits_level(const struct msg *m)

@@ -7,12 +7,21 @@
  * sends them along (msg_request.defaults). If they are outdated, the node does nothing and answers KV_STALE with the
  * current ones. So a new policy is in force for every client as soon as it is in force on the node.
  *
- * There is no state here: everything is read from core->catalog, which must not be NULL.
+ * If neither a request nor its bucket has chosen anything, it is strong (policy_resolve). Any choice, such as `acks`, leaves
+ * the level eventual where none is named.
+ *
+ * There is no state here: everything is read from core->catalog, which must not be NULL unless a function says so.
  */
 #ifndef KV_REPLICATION_BUCKET_POLICY_H
 #define KV_REPLICATION_BUCKET_POLICY_H
 
 #include "replication/op/op.h"
+
+/**
+ * The default level, for any request M of a native client. True if M has chosen nothing, and its bucket nothing but strong: *RET is
+ * then M at the level strong, and borrows from it. Call it just before the core gets M, so that both go by one catalog, which may be NULL.
+ */
+bool policy_resolve(const struct node_core *core, const struct msg *m, struct msg *ret);
 
 /**
  * Checks the operation *M against its bucket. If the policy adds to it, *M is set to COPY, which then holds the

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/node.h"
 
+#include "base/advice.h"
 #include "base/clock.h"
 #include "proto/request_facts.h"
 #include "server/access/audit_event.h"
@@ -76,6 +77,17 @@ static const struct node_request *request_close(struct node *n, uint64_t token)
 	return r;
 }
 
+/** Replaces the advice in the message of RESULT, since the library shows only 150 bytes. The new one is in TEXT. */
+static void advise_of_default_level(struct msg_result *result, struct buf *text)
+{
+	const uint8_t *advice =
+		result->message.size > 0 ? memchr(result->message.data, ';', result->message.size) : NULL;
+	buf_append_slice(text, advice ? slice_of(result->message.data, (size_t)(advice - result->message.data))
+				      : result->message);
+	buf_append_str(text, text->size > 0 ? "; " ADVICE_DEFAULT_LEVEL : ADVICE_DEFAULT_LEVEL);
+	result->message = buf_slice(text);
+}
+
 static void reply(struct node *n, uint64_t token, const struct msg *msg)
 {
 	const struct node_request *request = request_close(n, token);
@@ -92,6 +104,9 @@ static void reply(struct node *n, uint64_t token, const struct msg *msg)
 	if (msg->opcode == OP_CLUSTER_CHANGE)
 		answer.opcode = origin.opcode; /* CONFIG_SET may have become one */
 	answer.reply = true;
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (origin.is_unchosen && result_may_lack_quorum(&answer.result))
+		advise_of_default_level(&answer.result, &text);
 	if (origin.audit)
 		audit_act_answered(origin.audit, &answer);
 	n->config.events->reply(n->config.owner, &origin, &answer);

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "collection/operand.h"
 #include "proto/request_facts.h"
+#include "replication/bucket/policy.h"
 #include "replication/core/page_loss.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op_limits.h"
@@ -382,7 +383,7 @@ static void start(struct shard *s, struct node_origin origin, const struct msg *
 		ask_core(s, &origin, m, arrived_us);
 }
 
-void unfold_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us)
+static void take_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us)
 {
 	bool computes = m->opcode == OP_GET ? m->request.value.size > 0
 					    : m->opcode == OP_TXN && txn_is_command(&m->request.txn);
@@ -396,4 +397,18 @@ void unfold_request(struct shard *s, const struct node_origin *origin, const str
 	} else {
 		start(s, *origin, m, computes, arrived_us);
 	}
+}
+
+void unfold_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us)
+{
+	/* Whoever has a waiter, like the Redis port, has settled the level. */
+	struct msg strong;
+	if (origin->waiter || !policy_resolve(s->node.core, m, &strong)) {
+		take_request(s, origin, m, arrived_us);
+		return;
+	}
+
+	struct node_origin unchosen = *origin;
+	unchosen.is_unchosen = true;
+	take_request(s, &unchosen, &strong, arrived_us);
 }

@@ -168,7 +168,8 @@ def a_mark_names_the_nodes_that_it_lacks(c):
             follower.reaches(1)
         old.kill('n2')
         old.kill('n3')
-        old.must('load', '-', '--format', 'tsv', *SLOW, stdin=''.join(f'{key}\tv\n' for key in rows).encode())
+        old.must('load', '-', '--format', 'tsv', '-c', 'eventual', *SLOW,
+                 stdin=''.join(f'{key}\tv\n' for key in rows).encode())
         old.kill('n1')
         old.start('n2')
         old.start('n3')
@@ -189,7 +190,8 @@ def a_strict_mark_has_the_writes_of_both_sides_of_a_split(c):
     def write(side):
         rows.update(written := {f'{side}{i}': 'v' * 20000 for i in range(150)})
         lines = ''.join(f'{key}\t{value}\n' for key, value in written.items()).encode()
-        wait_for('the writes', lambda: old.must('load', '-', '--format', 'tsv', *SLOW, stdin=lines), PATIENCE)
+        wait_for('the writes', lambda: old.must('load', '-', '--format', 'tsv', '-c', 'eventual', *SLOW, stdin=lines),
+                 PATIENCE)
 
     def hint_count():
         return sum(row['hints_pending'] for row in old.json('hint', 'ls', codes=(0, 5)))

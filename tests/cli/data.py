@@ -39,7 +39,7 @@ def the_environment_gives_way_to_flags(c):
 def a_read_asks_the_zone_that_it_is_told(c):
     c.must('put', 'near', 'value', '-c', 'strong')
     for node in c.json('node', 'ls'):
-        wait_for('the copy there', lambda node=node: c.run('get', 'near', '--zone', node['zone'])[0] == 0)
+        wait_for('the copy there', lambda node=node: c.run('get', 'near', '--zone', node['zone'], '-c', 'eventual')[0] == 0)
         receipt = c.json('get', 'near', '--zone', node['zone'], '-c', 'eventual', '--receipt')['receipt']
         equal([r['node'] for r in receipt['replicas'] if r['status'] == 'OK'], [node['name']])
 
@@ -231,7 +231,7 @@ def status_says_what_can_be_lost_as_nodes_die(c):
     contains(status['verdict'], 'n2 and n3 are down')
     equal(c.run('put', 'two-down', 'v', '-c', 'strong')[0] in (5, 8), True)
     equal(c.run('get', 'one-down', '-c', 'strong')[0], 5)
-    c.must('put', 'two-down-eventual', 'v')
+    c.must('put', 'two-down-eventual', 'v', '-c', 'eventual')
 
     c.start('n2')
     c.start('n3')

@@ -111,7 +111,7 @@ def requests_that_are_refused_are_told(ctl):
 def values_that_lose_all_the_time_do_not_fit_into_the_ledger(ctl):
     def write():
         rows = ''.join(f'contested\t{os.urandom(8).hex()}\n' for _ in range(5000)).encode()
-        writers = [subprocess.Popen([ctl.kvctl, 'load', '-', '--format', 'tsv'], env=ctl.environment, stdin=subprocess.PIPE,
+        writers = [subprocess.Popen([ctl.kvctl, 'load', '-', '--format', 'tsv', '-c', 'eventual'], env=ctl.environment, stdin=subprocess.PIPE,
                                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for _ in range(3)]
         for writer in writers:
             writer.stdin.write(rows)
@@ -249,8 +249,8 @@ def clocks_that_were_ahead_are_told_with_the_way_out(ctl):
             processes = shift(0)
             wait_for('status tells', lambda: b'n1, n2 and n3 have clocks that went back and serve only reads for '
                      in ahead.run('status')[1], PATIENCE)
-            contains(ahead.run('put', 'k', 'lost')[2], 'refuses writes for ')
-            equal(ahead.must('get', 'k'), b'old')
+            contains(ahead.run('put', 'k', 'lost', '-c', 'eventual')[2], 'refuses writes for ')
+            equal(ahead.must('get', 'k', '-c', 'eventual'), b'old')
             equal(ahead.must('get', 'k', '-c', 'strong'), b'old')
             verdict = ahead.run('status')[1].decode()
             contains(verdict, 'writes are refused until the clocks catch up')

@@ -114,7 +114,7 @@ def every_kind_of_write_can_be_measured(c):
 
 
 def a_mixed_load_is_measured_kind_by_kind(c):
-    result = c.json('bench', '--mix', 'get@strong=2,put=1,incr=1', '--preload', '--keys', '30', '--ops', '200', '--clients', '2',
+    result = c.json('bench', '--mix', 'get=2,put@eventual=1,incr=1', '--preload', '--keys', '30', '--ops', '200', '--clients', '2',
                     '--inflight', '4', '--distribution', 'zipf', '--key-size', '16', '--timeout', '20s')
     equal([(row['operation'], row['consistency']) for row in result['operations']],
           [('get', 'strong'), ('put', 'eventual'), ('incr', 'strong')])

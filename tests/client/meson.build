@@ -19,6 +19,7 @@ endforeach
 levels_driver = executable('levels_driver', 'levels_driver.c', dependencies: client_shared_dep, install: false)
 
 python_tests += {
+  'default_level': {'args': [files('default_level.py'), kvctl, kvd, levels_driver]},
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
   'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')],
     'is_parallel': false, 'priority': -1}, # its five clusters take each other for dead beside other work

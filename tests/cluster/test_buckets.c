@@ -44,13 +44,13 @@ static enum kv_level level_of_put(struct kv_client *client, const struct kv_opti
 static void an_open_client_follows_each_change_at_once(void **state)
 {
 	static const enum kv_level levels[] = {KV_LEVEL_STRONG, KV_LEVEL_SESSION, KV_LEVEL_STRONG,
-					       KV_LEVEL_DEFAULT};
+					       KV_LEVEL_EVENTUAL, KV_LEVEL_DEFAULT};
 	struct kv_options options = create("changing", NULL);
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
 	for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
 		policy.level = levels[i];
 		MUST(kv_bucket_set(c->client, "changing", &policy, KV_POLICY_LEVEL, CALL_MS, &err));
-		enum kv_level expected = levels[i] == KV_LEVEL_DEFAULT ? KV_LEVEL_EVENTUAL : levels[i];
+		enum kv_level expected = levels[i] == KV_LEVEL_DEFAULT ? KV_LEVEL_STRONG : levels[i];
 		struct kv_item item;
 		assert_int_equal(level_of_put(c->client, &options), expected);
 		MUST(kv_get(c->client, &options, kv_slice_str("key"), &item, &err));

@@ -87,7 +87,9 @@ static bool refuses_writes_for_an_hour(void *arg)
 {
 	struct cluster *c = arg;
 	struct kv_error err;
-	enum kv_status status = kv_put(c->client, NULL, kv_slice_str("other"), kv_slice_str("v"), NULL, &err);
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
+	enum kv_status status = kv_put(c->client, &eventual, kv_slice_str("other"), kv_slice_str("v"), NULL, &err);
 	return status == KV_CLOCK && (strstr(err.message, "for 59m") || strstr(err.message, "for 1h00m"));
 }
 

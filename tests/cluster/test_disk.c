@@ -165,6 +165,7 @@ static bool is_listed(struct cluster *c, struct kv_slice key)
 	struct kv_scan *scan;
 	struct kv_entry entry;
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	options.level = KV_LEVEL_EVENTUAL;
 	options.prefix = key;
 	assert_int_equal(kv_scan_open(c->client, &options, &scan, NULL), KV_OK);
 	bool found = kv_scan_next(scan, &entry, NULL) == KV_OK;

@@ -96,12 +96,14 @@ struct pressure {
 static bool runs_out_of_space(void *arg)
 {
 	struct pressure *p = arg;
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
 	fill(p->ballast);
 	for (unsigned i = 0; i < 200; i++) {
 		char key[1000];
 		struct kv_error err;
 		snprintf(key, sizeof key, "%0999u", p->keys++);
-		(void)!kv_del(p->cluster->client, NULL, kv_slice_str(key), NULL,
+		(void)!kv_del(p->cluster->client, &eventual, kv_slice_str(key), NULL,
 			      &err); /* may meet the dying node */
 	}
 	return harness_file_has(p->cluster->nodes[VICTIM].log, "No space left on device");

@@ -116,7 +116,9 @@ static void on_sum(struct kv_client *kv, const struct kv_error *error, const str
 static enum kv_status get_large(struct kv_client *kv, void *arg, struct kv_error *err)
 {
 	struct kv_item item = {0};
-	enum kv_status status = kv_get(kv, NULL, S("large"), &item, err);
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
+	enum kv_status status = kv_get(kv, &eventual, S("large"), &item, err);
 	large_get.number = (int64_t)item.value.size;
 	kv_item_release(&item);
 	return status;
@@ -198,10 +200,12 @@ static void on_put(struct kv_client *kv, const struct kv_error *error, const str
 
 static void put_all(struct kv_client *kv, struct kv_error errors[KEYS])
 {
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
 	for (unsigned i = 0; i < KEYS; i++) {
 		char key[16];
 		snprintf(key, sizeof key, "k%u", i);
-		assert_int_equal(kv_put_async(kv, NULL, S(key), S("v"), on_put, &errors[i], NULL), KV_OK);
+		assert_int_equal(kv_put_async(kv, &eventual, S(key), S("v"), on_put, &errors[i], NULL), KV_OK);
 	}
 }
 

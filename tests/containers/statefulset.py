@@ -202,7 +202,7 @@ def a_pod_without_a_quorum_leaves_only_the_redis_service(w):
     equal(w.release.passes(0, 'livenessProbe'), True)
     equal([each['metadata']['name'] for each in w.release.objects
            if each['kind'] == 'Service' and not each['spec'].get('publishNotReadyAddresses')], ['kvd-redis'])
-    kvctl(w, 'put', 'eventual', 'value')
+    kvctl(w, 'put', 'eventual', 'value', '-c', 'eventual')
     w.release.scale()
 
 

@@ -29,7 +29,7 @@ def steps_of(source):
             'ninja() { test -f "$2/$3"; }\nKVCTL_ENDPOINTS=127.0.0.1:7001\n'
             + hello.replace('./hello', 'until ./hello') + 'do test $? = 1; done\n',
         'a receipt does not blame the replicas that a read did not need':
-            "kvctl get k --receipt --timeout 30s 2>&1 | grep ': not needed'\n",
+            "kvctl get k -c eventual --receipt --timeout 30s 2>&1 | grep ': not needed'\n",
         'a default node that responds is not blamed for another': f'''
             kill -9 $!
             until kvctl hint ls --timeout 10s 2>&1 | tee said | grep 'n3: UNAVAILABLE'; do :; done

@@ -90,7 +90,8 @@ def strong_writes_refuse_eventual_ones_and_reads_stay_tunable(c):
         equal(code, 11)
         contains(talk, '--strong-writes')
     equal(c.must('get', 'k', '-c', 'strong', *there), b'v')
-    wait_for('an eventual read', lambda: level(c, 'get', 'k', *there) == 'eventual')
+    equal(level(c, 'get', 'k', *there), 'strong')
+    wait_for('an eventual read', lambda: level(c, 'get', 'k', '-c', 'eventual', *there) == 'eventual')
     with Connection(addresses(c)[0]) as r:
         equal(r.pipeline([['SELECT', 'safe'], ['KV.CONSISTENCY', 'eventual'], ['SET', 'k', 'r']]), ['+OK'] * 3)
     equal(c.must('get', 'k', '-c', 'strong', *there), b'r')

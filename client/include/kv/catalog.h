@@ -28,7 +28,8 @@ extern "C" {
 /* ---- Buckets ------------------------------------------------------------------------------------------------- */
 
 /**
- * Defaults and limits of a bucket. 0 means "none" in every field.
+ * Defaults and limits of a bucket. 0 means "none" in every field. Without a level, acks and replies, requests that
+ * choose nothing are strong.
  *
  * KV_LEVEL_AVAILABLE also keeps Redis commands that read before they write working on the last node.
  * It sets acks to any, and strong_writes at creation; kv_bucket_set returns KV_REFUSED for a bucket without them.

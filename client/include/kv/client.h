@@ -193,8 +193,8 @@ void kv_config_free(struct kv_config *config);
  *                                  except by strong writes that compare or add, which follow the replica order.
  *   region              none       The region of acks=local and replies=local, up to 64 bytes. Without it, that of
  *                                  the first node that the client reaches. It never changes afterwards.
- *   level               eventual   Default consistency level: strong (or quorum), eventual, available, session or
- *                                  bounded.
+ *   level               strong     Default consistency level: strong (or quorum), eventual, available, session or
+ *                                  bounded. Unless it is set, see KV_LEVEL_DEFAULT.
  *   acks                1          Replicas that must acknowledge an eventual write: any, 1 (or one), local,
  *                                  majority, each or all. Unless these two are set, the policy of a named bucket
  *                                  goes first.
@@ -288,7 +288,9 @@ void kv_close(struct kv_client *client, unsigned drain_ms);
 /* ---- Options ---------------------------------------------------------------------------------------------------- */
 
 enum kv_level {
-	KV_LEVEL_DEFAULT = 0,  /* the client's default */
+	/* The client's level if that is set, or else the bucket's. Without either it is strong, unless the options,
+	 * the client or the bucket name acks, replies, no_sync or staleness_ms. Then it is eventual. */
+	KV_LEVEL_DEFAULT = 0,
 	KV_LEVEL_EVENTUAL = 1, /* reads wait for `replies` replicas, and writes for `acks` */
 	KV_LEVEL_SESSION = 2,  /* read-your-writes and monotonic reads; writes are eventual */
 	KV_LEVEL_BOUNDED = 3,  /* reads only, at most staleness_ms old; as the default, writes are eventual */
@@ -807,7 +809,8 @@ struct kv_scan_options {
 	uint8_t padding[5];     /* ignored */
 	/* See kv_scan_open. Only an eventual scan can set node or raw.
 	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set. Otherwise it means
-	 * the bucket's level where the key index is used, and eventual where it is not. */
+	 * the bucket's level, of which a scan without the key index takes only strong. If the options, the client
+	 * and the bucket say nothing about consistency, the scan is strong. In all other cases it is eventual. */
 	enum kv_level level;
 	uint32_t all_buckets;     /* nonzero: scan every bucket; see kv_scan_bucket */
 	struct kv_slice from;     /* only this key and higher ones, in every order; absent: no bound */

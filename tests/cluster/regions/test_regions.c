@@ -57,11 +57,13 @@ static uint64_t started_far_away(void)
 
 static bool all_stay_near(void *arg)
 {
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
 	uint64_t before = started_far_away();
 	for (unsigned i = 0; i < KEYS; i++) {
 		char key[32];
 		snprintf(key, sizeof key, "absent%u", i);
-		if (kv_get(client, NULL, kv_slice_str(key), NULL, NULL) != KV_NOT_FOUND ||
+		if (kv_get(client, &eventual, kv_slice_str(key), NULL, NULL) != KV_NOT_FOUND ||
 		    write_key("counter", i, /* increments= */ true, NULL) != KV_OK)
 			return false;
 	}
@@ -97,7 +99,9 @@ static void a_region_that_is_cut_off_refuses_strong_writes_and_serves_others(voi
 		assert_int_equal(write_key("cut", i, /* increments= */ i % 2, &err), KV_UNAVAILABLE);
 		assert_false(err.in_doubt);
 	}
-	assert_int_equal(kv_put(client, NULL, kv_slice_str("eventual"), kv_slice_str("v"), NULL, &err), KV_OK);
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
+	assert_int_equal(kv_put(client, &eventual, kv_slice_str("eventual"), kv_slice_str("v"), NULL, &err), KV_OK);
 	set_border(/* cut= */ false);
 	harness_await(all_stay_near, NULL, WAIT_MS, "strong writes to work again");
 	kv_close(client, 0);

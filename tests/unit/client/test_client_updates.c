@@ -538,10 +538,14 @@ static void a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write(void *
 	const enum msg_level levels[] = {LEVEL_EVENTUAL, LEVEL_SESSION};
 	for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
 		struct bed b = bed_make(3, "20000");
+		fake_set_policy(b.f, (struct bucket_policy){.acks = ACKS_ONE});
+		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
+		uint32_t before = fake_request_count(b.f);
+
 		fake_set_policy(b.f, (struct bucket_policy){.level = levels[i], .acks = ACKS_ALL});
 		bed_script(&b, "k", FAKE_DROP, 1);
 		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
-		struct fake_request first = fake_request(b.f, 0), last = last_request(&b);
+		struct fake_request first = fake_request(b.f, before), last = last_request(&b);
 		assert_int_equal(last.acks, ACKS_ALL);
 		assert_int_equal(last.level, levels[i]);
 		assert_true(last.t0 == first.t0 && last.rid.seq == first.rid.seq && last.attempt > 0);
@@ -557,6 +561,7 @@ static void an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt(void *
 		struct kv_options o = defaults;
 		const struct kv_write_id id = unlabelled;
 		o.write = i % 2 ? &id : NULL;
+		o.acks = KV_ACKS_ONE;
 		fake_set_policy(b.f, policies[i / 2]);
 		bed_script(&b, "k", FAKE_DROP, 1);
 		assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
@@ -564,6 +569,42 @@ static void an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt(void *
 		assert_int_equal(fake_request_count(b.f), 2);
 		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
 		assert_int_equal(fake_request(b.f, 2).level, LEVEL_STRONG);
+		bed_free(&b);
+	}
+}
+
+static void a_plain_write_has_the_level_strong_unless_its_bucket_has_chosen(void **state)
+{
+	const struct bucket_policy policies[] = {
+		{0}, {.ttl_ms = 1000}, {.acks = ACKS_ONE}, {.replies = REPLIES_ALL}};
+	for (size_t i = 0; i < ARRAY_SIZE(policies); i++) {
+		struct bed b = bed_make(3, "20000");
+		enum msg_level level = i < 2 ? LEVEL_STRONG : LEVEL_EVENTUAL;
+		fake_set_policy(b.f, policies[i]);
+
+		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
+		assert_int_equal(last_request(&b).level, level);
+		assert_int_equal(kv_get(b.client, NULL, kv_slice_str("k"), NULL, NULL), KV_OK);
+		assert_int_equal(last_request(&b).level, level);
+		bed_free(&b);
+	}
+}
+
+static void an_unanswered_first_write_stays_strong_unless_that_is_too_little(void **state)
+{
+	const struct bucket_policy policies[] = {{0},
+						 {.strong_writes = true},
+						 {.level = LEVEL_EVENTUAL},
+						 {.level = LEVEL_SESSION},
+						 {.acks = ACKS_ALL}};
+	for (size_t i = 0; i < ARRAY_SIZE(policies); i++) {
+		struct bed b = bed_make(3, "20000");
+		fake_set_policy(b.f, policies[i]);
+		bed_script(&b, "k", FAKE_DROP, 1);
+
+		assert_int_equal(put(&b, NULL, "v", NULL), policies[i].acks == ACKS_ALL ? KV_IN_DOUBT : KV_OK);
+		assert_int_equal(last_request(&b).level, LEVEL_STRONG);
+		assert_int_equal(last_request(&b).session_size > 0, policies[i].level == LEVEL_SESSION);
 		bed_free(&b);
 	}
 }
@@ -624,8 +665,10 @@ static void an_eventual_write_is_never_repeated_as_a_strong_one(void **state)
 	enum kv_write_outcome outcome;
 	fake_set_policy(b.f, (struct bucket_policy){.level = LEVEL_STRONG});
 	bed_script(&b, "k", FAKE_DROP, 1);
-	assert_int_equal(put(&b, NULL, "v", NULL), KV_IN_DOUBT);
+	o.acks = KV_ACKS_ONE;
+	assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
 	const struct kv_write_id id = b.err.write;
+	o = defaults;
 	o.write = &id;
 	assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
 	kv_close(b.client, 0);
@@ -738,6 +781,8 @@ int main(void)
 		cmocka_unit_test(every_update_has_a_form_that_does_not_wait),
 		cmocka_unit_test(a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write),
 		cmocka_unit_test(an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt),
+		cmocka_unit_test(a_plain_write_has_the_level_strong_unless_its_bucket_has_chosen),
+		cmocka_unit_test(an_unanswered_first_write_stays_strong_unless_that_is_too_little),
 		cmocka_unit_test(the_first_write_after_a_lookup_has_the_level_of_its_bucket),
 		cmocka_unit_test(a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed),
 		cmocka_unit_test(a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket),

@@ -489,6 +489,7 @@ static void begin_put_within(struct view *v, uint32_t timeout_ms)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
 	const struct kv_slice key = kv_slice_str("k");
+	options.level = KV_LEVEL_EVENTUAL; /* strong ones would form a chain */
 	options.timeout_ms = timeout_ms;
 	assert_int_equal(kv_put_async(v->client, &options, key, key, on_done, v, NULL), KV_OK);
 }
@@ -628,7 +629,9 @@ static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 	const struct kv_slice key = kv_slice_str("k");
 	options.level = KV_LEVEL_STRONG;
 	assert_int_equal(kv_put_async(v.client, &options, key, key, on_done, &v, NULL), KV_OK);
-	begin_put(&v, "eventual", key);
+	const struct kv_options eventual = {sizeof eventual, .level = KV_LEVEL_EVENTUAL};
+	assert_int_equal(kv_put_async(v.client, &eventual, kv_slice_str("eventual"), key, on_done, &v, NULL),
+			 KV_OK);
 	options.timeout_ms = 50;
 	assert_int_equal(kv_get_async(v.client, &options, key, on_done, &v, NULL), KV_OK);
 	wait_done(&v, 2); /* the get has timed out, so the puts have waited */

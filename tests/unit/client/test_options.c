@@ -192,12 +192,42 @@ static enum kv_status level_of(struct kv_config *c, uint16_t opcode, const struc
 	return status;
 }
 
+static void gets_and_puts_have(enum kv_level expected, const char *setting, const char *value,
+			       const struct kv_options *given)
+{
+	struct kv_config *c = kv_config_new();
+	enum kv_level level;
+	assert_int_equal(kv_config_set(c, setting, value, NULL), KV_OK);
+
+	assert_int_equal(level_of(c, OP_PUT, given, &level), KV_OK);
+	assert_int_equal(level, expected);
+	assert_int_equal(level_of(c, OP_GET, given, &level), KV_OK);
+	assert_int_equal(level, expected);
+	kv_config_free(c);
+}
+
+static void the_level_is_strong_until_anything_is_chosen(void **state)
+{
+	gets_and_puts_have(KV_LEVEL_STRONG, "no_sync", "false", NULL);
+	gets_and_puts_have(KV_LEVEL_EVENTUAL, "no_sync", "true", NULL);
+	gets_and_puts_have(KV_LEVEL_EVENTUAL, "acks", "1", NULL);
+	gets_and_puts_have(KV_LEVEL_EVENTUAL, "replies", "1", NULL);
+	gets_and_puts_have(KV_LEVEL_EVENTUAL, "staleness_ms", "1000", NULL);
+
+	const struct kv_options choices[] = {{sizeof *choices, .acks = KV_ACKS_ALL},
+					     {sizeof *choices, .replies = KV_REPLIES_ALL},
+					     {sizeof *choices, .staleness_ms = 1}};
+	for (size_t i = 0; i < ARRAY_SIZE(choices); i++)
+		gets_and_puts_have(KV_LEVEL_EVENTUAL, "name", "any", &choices[i]);
+}
+
 static void what_is_strong_or_nothing_is_strong_by_default(void **state)
 {
 	struct kv_config *c = kv_config_new();
 	struct kv_options given = KV_OPTIONS_INIT;
 	struct kv_version version = {1, 2};
 	enum kv_level level;
+	assert_int_equal(kv_config_set(c, "level", "eventual", NULL), KV_OK);
 	assert_int_equal(level_of(c, OP_PUT, &given, &level), KV_OK);
 	assert_int_equal(level, KV_LEVEL_EVENTUAL);
 	for (uint32_t i = 0; i < 3; i++) {
@@ -277,6 +307,7 @@ int main(void)
 		cmocka_unit_test(no_sync_is_for_eventual_writes_and_its_default_for_them_alone),
 		cmocka_unit_test(impossible_options_are_refused),
 		cmocka_unit_test(a_refused_request_has_no_id),
+		cmocka_unit_test(the_level_is_strong_until_anything_is_chosen),
 		cmocka_unit_test(what_is_strong_or_nothing_is_strong_by_default),
 		cmocka_unit_test(a_bound_is_for_reads_and_has_a_default),
 		cmocka_unit_test(versions_go_through_text_and_back),

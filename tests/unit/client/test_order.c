@@ -45,7 +45,8 @@ static void a_write_waits_only_for_earlier_ones_of_its_key(void **state)
 	struct bed b = bed_holding(1);
 	const struct kv_options elsewhere = {.size = sizeof elsewhere, .bucket = 2};
 	assert_int_equal(kv_append_async(b.client, NULL, S("k"), S("a"), on_done, NULL, NULL), KV_OK);
-	assert_int_equal(kv_del_async(b.client, NULL, S("k"), on_done, NULL, NULL), KV_OK);
+	const struct kv_options eventual = {sizeof eventual, .level = KV_LEVEL_EVENTUAL}; /* so it joins no chain */
+	assert_int_equal(kv_del_async(b.client, &eventual, S("k"), on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 1);
 	assert_int_equal(kv_put(b.client, NULL, S("other"), S("v"), NULL, NULL), KV_OK);
 	assert_int_equal(kv_put(b.client, &elsewhere, S("k"), S("v"), NULL, NULL), KV_OK);
@@ -75,8 +76,9 @@ static void increments_run_together_but_do_not_pass_a_put(void **state)
 static void eventual_puts_run_together_once_one_has_stayed_eventual(void **state)
 {
 	struct bed b = bed_holding(8);
+	const struct kv_options o = {sizeof o, .acks = KV_ACKS_ONE}; /* the bucket may still make them strong */
 	for (int i = 0; i < 8; i++)
-		assert_int_equal(kv_put_async(b.client, NULL, S("k"), S("v"), on_done, NULL, NULL), KV_OK);
+		assert_int_equal(kv_put_async(b.client, &o, S("k"), S("v"), on_done, NULL, NULL), KV_OK);
 	assert_int_equal(sent(&b), 1);
 	fake_release(b.f);
 	await(1);
@@ -111,7 +113,8 @@ static void a_write_that_ends_in_line_is_not_in_doubt(void **state)
 	const struct kv_options hasty = {.size = sizeof hasty, .timeout_ms = 20};
 	struct kv_error first, last;
 	assert_int_equal(kv_append_async(b.client, NULL, S("k"), S("a"), on_done, &first, NULL), KV_OK);
-	assert_int_equal(kv_del_async(b.client, NULL, S("k"), on_done, &last, NULL), KV_OK);
+	const struct kv_options eventual = {sizeof eventual, .level = KV_LEVEL_EVENTUAL}; /* so it joins no chain */
+	assert_int_equal(kv_del_async(b.client, &eventual, S("k"), on_done, &last, NULL), KV_OK);
 	assert_int_equal(kv_del(b.client, &hasty, S("k"), NULL, &b.err), KV_DEADLINE);
 	assert_false(b.err.in_doubt);
 	assert_non_null(strstr(b.err.message, "earlier writes"));
