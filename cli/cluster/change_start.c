@@ -72,7 +72,7 @@ static int commit(struct ctl *ctl, const char *own, struct started *ret)
 		ctl_say(ctl, "no change is staged");
 		return 0;
 	}
-	if (own && strcmp(own, buf_cstr(&shown.words)) != 0)
+	if (own && !slice_equal(slice_str(own), slice_of(shown.words.data, shown.own_size)))
 		return refuse_others(ctl, &shown);
 	ctl_say(ctl, "changes: %s", buf_cstr(&shown.words));
 	disk_reports_take(ctl, &disks);

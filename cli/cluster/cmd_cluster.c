@@ -23,14 +23,13 @@ static int say_formed(struct ctl *ctl, int count)
 	const struct args *args = &ctl->args;
 	CLEANUP(buf_release) struct buf layout = BUF_INIT;
 	bool is_known = region_view_layout(ctl, &layout);
-	bool has_one_replica = args->replicas == 1 || (args->replicas == 0 && count < 3);
 	CLEANUP(buf_release) struct buf more = BUF_INIT;
 	if (layout.size > 0)
 		buf_printf(&more, ": %s", buf_cstr(&layout));
-	else if (!args->regions && has_one_replica)
-		buf_append_str(
-			&more,
-			"; the replication factor is 1. To tolerate a failure, grow to three nodes and run kvctl cluster replicas 3");
+	else if (!args->regions && count < (int)REGION_REPLICAS_DEFAULT)
+		buf_append_str(&more, "; the replication factor is 1, and becomes 3 when a third node joins");
+	else if (args->replicas == 1)
+		buf_append_str(&more, "; the replication factor is 1, so a lost disk loses its keys");
 	else if (!is_known)
 		buf_append_str(&more, "; to see its layout, log in and run kvctl status");
 

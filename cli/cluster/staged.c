@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "base/region_list.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/region_view.h"
 #include "cli/text/text.h"
@@ -49,8 +50,19 @@ static void describe_replicas(const struct kv_regions *regions, const struct kv_
 	}
 }
 
-static enum kv_status describe(struct ctl *ctl, struct buf *out, struct kv_error *err)
+/** True if a node joins, and the only change of replicas is the one that the cluster stages with its third node. */
+static bool follows_nodes(const struct region_view *view, const struct kv_staged *staged, uint32_t replicas)
 {
+	bool any_joins = false;
+	for (size_t i = 0; i < view->node_count; i++)
+		any_joins |= view->nodes[i].state == KV_NODE_STAGED;
+	return any_joins && replicas < REGION_REPLICAS_DEFAULT &&
+	       staged->replicas == replicas - 1 + REGION_REPLICAS_DEFAULT;
+}
+
+static enum kv_status describe(struct ctl *ctl, uint32_t replicas, struct staged *s, struct kv_error *err)
+{
+	struct buf *out = &s->words;
 	CLEANUP(region_view_release) struct region_view view = {0};
 	struct kv_staged *staged;
 	enum kv_status status = region_view_read(ctl, &view, err);
@@ -67,7 +79,9 @@ static enum kv_status describe(struct ctl *ctl, struct buf *out, struct kv_error
 			buf_printf(out, "%s%s %s%s", out->size ? ", " : "", node->name,
 				   node->gone_staged ? "is " : "", buf_cstr(&words));
 	}
+	size_t nodes_size = out->size;
 	describe_replicas(view.regions, staged, out);
+	s->own_size = follows_nodes(&view, staged, replicas) ? nodes_size : out->size;
 	kv_staged_free(staged);
 	return KV_OK;
 }
@@ -79,7 +93,7 @@ enum kv_status staged_read(struct ctl *ctl, uint64_t epoch, struct staged *s, st
 		struct kv_cluster_info before, after;
 		enum kv_status status = kv_cluster_info(ctl->client, &before, err);
 		if (status == KV_OK)
-			status = describe(ctl, &s->words, err);
+			status = describe(ctl, before.replicas, s, err);
 		if (status == KV_OK)
 			status = kv_cluster_info(ctl->client, &after, err);
 		if (status != KV_OK)

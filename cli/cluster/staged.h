@@ -14,6 +14,7 @@
 struct staged {
 	uint64_t epoch;   /* of the map that the words describe */
 	struct buf words; /* "n4 leaves, n5 joins"; empty: nothing is staged */
+	size_t own_size;  /* of the words, without the replicas that a third node brings with it */
 };
 
 /** Replaces the contents of S, from a map that is no older than EPOCH. KV_UNAVAILABLE: no such map arrived in time. */

@@ -67,7 +67,7 @@ static const struct rule rules[] = {
 	{"memory.small", DOCTOR_WARNING, "under load, the kernel may kill the node", check_memory},
 	{"files.limit", DOCTOR_WARNING, "connections beyond that limit are refused", check_files},
 	{"connections.limit", DOCTOR_WARNING, "at the limit, applications cannot connect", check_connections},
-	{"copies.few", DOCTOR_NOTE, "if a node fails, its keys are lost or have no quorum for strong writes",
+	{"copies.few", DOCTOR_WARNING, "if a node fails, its keys are lost or have no quorum for strong writes",
 	 check_copies},
 	{"voters.zone", DOCTOR_NOTE, "if that zone is lost, nodes, buckets and users cannot be changed",
 	 check_voters_zone},

@@ -23,19 +23,25 @@ enum {
 
 void check_copies(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
-	if (s->replicas == 0 || s->replicas >= 3 || s->losable > 0 || s->without_majority > 0)
+	if (s->replicas == 0 || s->replicas >= HEALTH_SPARING_REPLICAS || s->without_majority > 0)
 		return;
-	bool all_up = true;
-	for (size_t i = 0; i < s->node_count; i++)
-		all_up &= s->nodes[i].answers;
-	if (!all_up)
-		return; /* that is told already */
+
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	buf_printf(&f->what, "the replication factor is %u: the cluster cannot tolerate a node failure",
 		   s->replicas);
-	buf_printf(&f->next,
-		   "to tolerate one failure, grow to three nodes, then run kvctl %s 3 and kvctl cluster commit",
-		   s->region_count > 0 ? "region replicas NAME" : "cluster replicas");
+
+	/* Whoever runs a single node knows that it has no spare. */
+	if (s->node_count == 1)
+		f->severity = DOCTOR_NOTE;
+
+	if (s->node_count < HEALTH_SPARING_REPLICAS && s->replicas == 1)
+		buf_append_str(&f->next, "to tolerate one failure, grow to three nodes; the factor then becomes 3");
+	else if (s->region_count > 0)
+		buf_append_str(
+			&f->next,
+			"give a region of three nodes its replicas with kvctl region replicas NAME 3 and kvctl cluster commit");
+	else
+		buf_append_str(&f->next, "run kvctl cluster replicas 3 and kvctl cluster commit");
 }
 
 void check_voters(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)

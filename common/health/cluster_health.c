@@ -592,6 +592,15 @@ static void append_copies(const struct cluster_health *h, struct buf *out)
 		buf_printf(out, " of %u", h->replicas);
 }
 
+/** Nobody expects one node to survive the loss of its disk, but everybody expects it of several. */
+static void append_lost_disk(const struct cluster_health *h, struct buf *out)
+{
+	if (h->members < 2 || h->replicas >= HEALTH_SPARING_REPLICAS)
+		return;
+	buf_printf(out, "; the replication factor is %u, so a lost disk %s", h->replicas,
+		   h->replicas == 1 ? "loses its keys" : "leaves its keys without a quorum");
+}
+
 /** Says where local requests fail, and where they work although strong ones do not. */
 static void append_regions(const struct cluster_health *h, struct buf *out)
 {
@@ -673,6 +682,7 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 			       "; the map's voters have no quorum, so nodes, buckets and users cannot be changed");
 	append_work(h, out);
 	append_losable(h, out);
+	append_lost_disk(h, out);
 	append_names(h, is_insecure, "has insecure: true", "have insecure: true", out);
 	append_names(h, is_odd_plain, "is not encrypted at rest, unlike other nodes",
 		     "are not encrypted at rest, unlike other nodes", out);

@@ -195,6 +195,19 @@ static bool change_look(struct node_core *core, struct change *c)
 	return true;
 }
 
+/** For the region of the node that ORDER is about. */
+static bool asks_for_one_replica(const struct node_core *core, const struct change_order *order)
+{
+	const struct initial_cluster *initial = &core->config.initial;
+	const struct map_desc *map = &core->map->desc;
+	struct slice region = order->node < map->node_count ? map->nodes[order->node].region : order->self.region;
+	for (uint32_t i = 0; i < initial->region_count; i++) {
+		if (slice_equal(initial->regions[i].name, region))
+			return initial->regions[i].replicas == 1;
+	}
+	return initial->replicas == 1;
+}
+
 /** What nodes told of their addresses and the map does not have, by index. */
 static void fill_told(const struct node_core *core, const struct change_order *told[NODES_MAX])
 {
@@ -247,6 +260,7 @@ static void change_propose(struct node_core *core, struct change *c)
 	c->order.live = live;
 	c->order.told = told;
 	c->order.fresh_max = core->config.fresh_indexes;
+	c->order.keeps_one_replica = asks_for_one_replica(core, &c->order);
 	c->order.now_ms = hlc_ms(detector_time(core));
 	c->order.clock_offset_max_ms = setback_offset_max_ms(core);
 	map_draft_init(&draft, &core->map->desc);

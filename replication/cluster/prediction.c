@@ -301,7 +301,7 @@ static void mind_shape(struct draft_plan *d, const struct map_desc *map)
 		mind(d, "the replication factor changes from %u to %u", map->replicas, map->replicas_staged);
 	else if (map->resizing)
 		mind(d, "the replication factor is changing to %u", map->replicas);
-	if (map->replicas_staged == 1)
+	if (d->draft.desc.replicas == 1)
 		mind(d, "with one replica, a node that fails takes its keys with it");
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		const struct map_node *node = &map->nodes[i];

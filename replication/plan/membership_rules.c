@@ -5,6 +5,7 @@
 #include "base/region_list.h"
 #include "base/status.h"
 #include "collection/page_key.h"
+#include "proto/region.h"
 #include "replication/model/model_limits.h"
 #include "replication/model/tenure.h"
 #include "replication/plan/region_rules.h"
@@ -37,6 +38,59 @@ static enum change_effect refuse_in_doubt(struct error *err)
 	return refuse(err, KV_IN_DOUBT,
 		      "the change conflicted with other membership changes and may or may not have been "
 		      "applied; check 'kvctl status' and retry");
+}
+
+/* ---- a factor that follows the nodes ---- */
+
+/** How many nodes of REGION hold partitions or are getting them, whatever is staged. */
+static uint32_t member_count(const struct map_desc *map, struct slice region)
+{
+	uint32_t count = 0;
+	for (const struct map_node *node = map->nodes; node < map->nodes + map->node_count; node++) {
+		bool is_member = node->state != NODE_STAGED && node->state != NODE_REMOVED;
+		count += is_member && slice_equal(node->region, region);
+	}
+	return count;
+}
+
+/**
+ * True if the region NAME, or a cluster without regions, has one replica for lack of nodes. The map does not record who chose its
+ * factor, and need not: with fewer than three nodes there was nothing to choose from, and with more there was.
+ */
+static bool lacked_nodes(const struct map_desc *map, struct slice name)
+{
+	/* A small region beside larger ones breaks ties, and more replicas there would change which regions make a quorum. */
+	if (map->replicas >= REPLICAS_DEFAULT)
+		return false;
+
+	const struct map_region *region = map_region_named(map, name);
+	bool has_one = map->region_count == 0 || (region && region->replicas == 1);
+	return has_one && member_count(map, name) < REPLICAS_DEFAULT;
+}
+
+/**
+ * O has staged or cancelled the arrival or departure of a node of the region NAME, which was to have BEFORE nodes. Only the step to
+ * or from three counts, so a fourth node does not overrule an operator who has cancelled the new factor.
+ */
+static void follow_nodes(struct map_draft *d, const struct change_order *o, struct slice name, uint32_t before)
+{
+	const struct map_desc *map = &d->desc;
+	if (o->keeps_one_replica || !lacked_nodes(map, name))
+		return;
+
+	uint32_t after = staged_node_count(map, name);
+	uint32_t total = map->replicas_staged != 0 ? map->replicas_staged : map->replicas;
+	uint32_t next = map->region_count > 0 ? map_region_named(map, name)->replicas_next : total;
+	bool grows = before < REPLICAS_DEFAULT && after >= REPLICAS_DEFAULT && next == 1 &&
+		     total - next + REPLICAS_DEFAULT <= REPLICAS_MAX;
+	bool shrinks = before >= REPLICAS_DEFAULT && after < REPLICAS_DEFAULT && next == REPLICAS_DEFAULT;
+	if (!grows && !shrinks)
+		return;
+
+	if (map->region_count > 0)
+		map_draft_stage_region(d, name, grows ? REPLICAS_DEFAULT : 1);
+	else
+		d->desc.replicas_staged = grows ? REPLICAS_DEFAULT : 0;
 }
 
 /* ---- nodes that come ---- */
@@ -183,7 +237,9 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		node.replaces = o->node;
 		node.weight = MAX(node.weight, 1u);
 		map_node_unstage(&node);
+		uint32_t before = staged_node_count(map, node.region);
 		map_draft_add(d, &node);
+		follow_nodes(d, o, node.region, before);
 	}
 	if (effect == CHANGE_DRAFTED && replaces && !staged_majorities_stay(map, err))
 		return CHANGE_REFUSED;
@@ -243,8 +299,10 @@ static enum change_effect leave(struct map_draft *d, const struct change_order *
 	bool leaves = node->leave_staged || node->state == NODE_LEAVING || node->state == NODE_REMOVED;
 	if (leaves && !node->keep_staged)
 		return CHANGE_NOTHING;
+	uint32_t before = staged_node_count(&d->desc, node->region);
 	node->leave_staged = node->state != NODE_LEAVING;
 	node->keep_staged = false;
+	follow_nodes(d, o, node->region, before);
 	return staged_nodes_suffice(&d->desc, err) ? CHANGE_DRAFTED : CHANGE_REFUSED;
 }
 
@@ -267,8 +325,10 @@ static enum change_effect keep(struct map_draft *d, const struct change_order *o
 				   "is being replaced; 'kvctl cluster discard' cancels that");
 	bool was_staged = node->leave_staged || node->gone_staged;
 	bool leaves = node->state == NODE_LEAVING && !node->keep_staged;
+	uint32_t before = staged_node_count(&d->desc, node->region);
 	node->leave_staged = node->gone_staged = false;
 	node->keep_staged = node->state == NODE_LEAVING;
+	follow_nodes(d, o, node->region, before);
 	return was_staged || leaves ? CHANGE_DRAFTED : CHANGE_NOTHING;
 }
 
@@ -279,8 +339,11 @@ static enum change_effect give_up(struct map_draft *d, const struct change_order
 		return CHANGE_NOTHING;
 	if (!may_be_given_up(&d->desc, o, err))
 		return CHANGE_REFUSED;
-	d->nodes[o->node].gone_staged = true;
-	d->nodes[o->node].leave_staged = d->nodes[o->node].keep_staged = false;
+	struct map_node *node = &d->nodes[o->node];
+	uint32_t before = staged_node_count(&d->desc, node->region);
+	node->gone_staged = true;
+	node->leave_staged = node->keep_staged = false;
+	follow_nodes(d, o, node->region, before);
 	bool may = staged_nodes_suffice(&d->desc, err) && staged_majorities_stay(&d->desc, err);
 	return may ? CHANGE_DRAFTED : CHANGE_REFUSED;
 }

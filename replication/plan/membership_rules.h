@@ -26,8 +26,9 @@ struct change_order {
 	uint64_t epoch;               /* COMMIT, at_once: of the map that was planned on; 0: any */
 	uint64_t now_ms;              /* on the cluster's clock */
 	uint32_t fresh_max;           /* ADD: see tenure_next_index; 0: NODES_MAX */
-	bool may_have_happened;       /* an earlier try may have become a map that was not seen here */
-	const bool *live;             /* by index: nodes not known to be down */
+	bool keeps_one_replica; /* The configuration has chosen one replica for the node's region, or the cluster */
+	bool may_have_happened; /* an earlier try may have become a map that was not seen here */
+	const bool *live;       /* by index: nodes not known to be down */
 	/* ADDRESS: what other nodes told of theirs and the map does not have yet, by index; NULL: nothing */
 	const struct change_order *const *told;
 };

@@ -9,7 +9,7 @@ import sys
 import threading
 
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
-from helpers.membership import Node, assert_all_there, commit, load, partitions
+from helpers.membership import PATIENCE, Node, assert_all_there, commit, load, partitions
 
 
 def row_sizes(ctl):
@@ -69,7 +69,8 @@ def bad_values_are_refused_and_stage_nothing(ctl):
 def one_node_grows_to_three_and_the_first_may_die(ctl):
     load(ctl)
     add(ctl, 'b', 'c')
-    plan = ctl.json('cluster', 'replicas', '3')
+    plan = ctl.json('cluster', 'plan')
+    contains(plan['message'], 'the replication factor changes from 1 to 3')
     equal((plan['moves'], [n['partitions_after'] for n in plan['nodes']]), (16, [16, 16, 16]))
     equal(row_sizes(ctl), {1})
     resize(ctl, 3, 'one to three')
@@ -114,10 +115,37 @@ def a_weight_and_a_zone_wait_for_the_commit(ctl):
     assert_all_there(ctl)
 
 
+def one_replica_on_several_nodes_is_named_until_the_third_joins(ctl):
+    def verdicts(c):
+        findings = [row['severity'] for row in c.json('doctor', codes=(0, 10))['findings']
+                    if row['rule'] == 'copies.few']
+        return b'a lost disk loses its keys' in c.must('status'), findings
+
+    with Cluster(ctl.kvctl, ctl.environment['KVD'], nodes=1) as c:
+        load(c)
+        for expected in (False, ['note']), (True, ['warning']):
+            equal(verdicts(c), expected)
+            c.must('dev', 'add', '--dir', c.dir, seconds=PATIENCE)
+            c.find_nodes()
+        wait_for('the map to spread', lambda: verdicts(c) == (False, []))
+        c.kill('n1')
+        assert_all_there(c)
+
+
+def a_configured_factor_of_one_stays(ctl):
+    c = Cluster(ctl.kvctl, ctl.environment['KVD'], nodes=1)
+    c.environment['KVD_JOIN_INITIAL_REPLICAS'] = '1'
+    with c:
+        for _ in range(2):
+            c.must('dev', 'add', '--dir', c.dir, seconds=PATIENCE)
+        equal(row_sizes(c), {1})
+
+
 def main():
     tests = [bad_values_are_refused_and_stage_nothing, one_node_grows_to_three_and_the_first_may_die,
              three_replicas_become_five_and_two_nodes_may_die, five_replicas_become_three_without_a_copy,
-             a_weight_and_a_zone_wait_for_the_commit]
+             a_weight_and_a_zone_wait_for_the_commit, one_replica_on_several_nodes_is_named_until_the_third_joins,
+             a_configured_factor_of_one_stays]
     with Cluster(sys.argv[1], sys.argv[2], nodes=1) as ctl:
         ctl.added = []
         try:

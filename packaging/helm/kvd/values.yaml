@@ -14,7 +14,7 @@ image:
 # The number of nodes. Drain the highest ones before you lower it.
 replicas: 3
 
-# These two are read only when the cluster is formed.
+# These two are read only when the cluster is formed. A cluster of one or two nodes gets a factor of 3 with its third node.
 replicationFactor: 3
 partitions: 1024
 

@@ -115,6 +115,10 @@ static void a_healthy_cluster_says_what_it_can_lose(void **state)
 	const struct node_health one[] = {UP("n1")};
 	assert_verdict(one, 1, 1, CLUSTER_HEALTHY,
 		       "1 of 1 node up; every key has 1 replica; no further node can be lost");
+	assert_verdict(
+		three, 3, 1, CLUSTER_HEALTHY,
+		"3 of 3 nodes up; every key has 1 replica; no further node can be lost; the replication factor "
+		"is 1, so a lost disk loses its keys");
 }
 
 static void a_wrong_clock_takes_a_node_out_of_strong_requests(void **state)

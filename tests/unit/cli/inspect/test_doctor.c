@@ -330,7 +330,7 @@ static void rules_about_copies(void **state)
 	make_healthy();
 	survey.replicas = 1;
 	survey.losable = 0;
-	assert_found("copies.few", DOCTOR_NOTE, "cluster",
+	assert_found("copies.few", DOCTOR_WARNING, "cluster",
 		     "the replication factor is 1: the cluster cannot tolerate a node failure",
 		     "kvctl cluster replicas 3");
 	nodes[0].partitions = 90;

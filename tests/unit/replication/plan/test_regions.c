@@ -568,6 +568,61 @@ static void the_image_keeps_regions_and_what_is_staged_for_them(void **state)
 	assert_null(msg_map_difference(&read, &b.d.desc));
 }
 
+/** Stages a new node, and returns the replication factor that is staged afterwards. */
+static uint32_t stage_node(struct bed *b, const char *region, struct change_order order)
+{
+	order.kind = NODE_ADD;
+	order.node = NODE_NONE;
+	order.self = new_node(b, region, "", /* weight= */ 100);
+	order.self.features = (UINT64_C(1) << b->d.desc.feature_level) - 1;
+	assert_int_equal(change(b, order), CHANGE_DRAFTED);
+	return b->d.desc.replicas_staged;
+}
+
+static void the_third_node_brings_three_replicas_unless_one_was_chosen(void **state)
+{
+	static const struct change_order plain = {0};
+	static const char *const places[] = {"", "east"};
+	for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
+		CLEANUP(bed_release) struct bed grown = {0}, automatic = {0}, configured = {0}, wide = {0};
+		add_nodes(&grown, places[i], 1);
+		assert_int_equal(form(&grown), KV_OK);
+		assert_int_equal(stage_node(&grown, places[i], plain), 0);
+		assert_int_equal(stage_node(&grown, places[i], plain), 3);
+		must(&grown, (struct change_order){.kind = NODE_LEAVE, .node = 0});
+		assert_int_equal(grown.d.desc.replicas_staged, 0);
+		must(&grown, (struct change_order){.kind = NODE_KEEP, .node = 0});
+		assert_int_equal(grown.d.desc.replicas_staged, 3);
+		map_draft_unstage_replicas(&grown.d);
+		assert_int_equal(stage_node(&grown, places[i], plain), 0);
+
+		add_nodes(&automatic, places[i], 2);
+		assert_int_equal(form(&automatic), KV_OK);
+		assert_int_equal(stage_node(&automatic, places[i], (struct change_order){.automatic = true}), 0);
+		assert_int_equal(automatic.d.desc.replicas, 3);
+
+		add_nodes(&configured, places[i], 2);
+		assert_int_equal(form(&configured), KV_OK);
+		assert_int_equal(
+			stage_node(&configured, places[i], (struct change_order){.keeps_one_replica = true}), 0);
+
+		add_nodes(&wide, places[i], 3);
+		wide.wish.replicas = 1;
+		assert_int_equal(form(&wide), KV_OK);
+		wide.d.nodes[0].leave_staged = true;
+		assert_int_equal(stage_node(&wide, places[i], plain), 0);
+	}
+}
+
+static void a_region_that_breaks_ties_keeps_its_one_replica(void **state)
+{
+	CLEANUP(bed_release) struct bed b = {0};
+	add_nodes(&b, "east", 3);
+	add_nodes(&b, "north", 2);
+	assert_int_equal(form(&b), KV_OK);
+	assert_int_equal(stage_node(&b, "north", (struct change_order){0}), 0);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -579,6 +634,8 @@ int main(void)
 		cmocka_unit_test(without_regions_loads_and_voters_are_those_of_0_9_0),
 		cmocka_unit_test(the_voters_survive_the_loss_of_a_region_whenever_the_data_does),
 		cmocka_unit_test(each_region_gets_the_default_for_its_nodes),
+		cmocka_unit_test(the_third_node_brings_three_replicas_unless_one_was_chosen),
+		cmocka_unit_test(a_region_that_breaks_ties_keeps_its_one_replica),
 		cmocka_unit_test(a_first_layout_that_cannot_be_met_is_refused_with_its_reason),
 		cmocka_unit_test(no_new_region_differs_from_another_only_in_case),
 		cmocka_unit_test(a_cluster_is_named_once),
