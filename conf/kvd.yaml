@@ -41,7 +41,7 @@ node:
 #  ordered: true
   # With true, patterns such as * always get keyspace notifications.
 #  notify_wildcards: false
-  # FLUSHALL empties the selected database and those below this number.
+  # FLUSHALL also empties the buckets from 1 to below this number, whoever wrote to them.
 #  flushall_databases: 1
 
 # Addresses that others use to reach this node, if they differ from the listen addresses (0.0.0.0, port mapping,

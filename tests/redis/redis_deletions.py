@@ -83,7 +83,7 @@ def a_block_has_a_reply_for_each_of_many_deletes_and_obeys_watch(c):
     block = [['MULTI'], *(['UNLINK', f'b{i}'] for i in range(COUNT)), ['INCR', 'b0'],
              *[['DEL', 'b1']] * 10000, ['DEL', *['b0'] * 21000], ['EXEC']]
     with connect(c) as r:
-        equal(r('SELECT', 3), '+OK')  # it has had no transaction yet
+        equal(r('SELECT', 3), '+OK')
         fill(r, 'b')
         equal(r.pipeline([['WATCH', 'b0'], ['SET', 'b0', 1], *block])[-1], '*-1')
         equal(r.pipeline(block)[-1], [f':{int(i % 20 == 0)}' for i in range(COUNT)] + [':1', *[':0'] * 10000, ':1'])
@@ -98,10 +98,10 @@ def a_script_deletes_many_keys_in_two_databases_without_a_name(c):
         end
         return n"""
     with connect(c) as r:
-        for database in 4, 5:
-            equal(r.pipeline([['SELECT', database], ['SET', 'u0', 1], ['SET', f'u{COUNT}', 1]]), ['+OK'] * 3)
-        equal(r.pipeline([['SELECT', 4], ['EVAL', script, 0], ['KEYS', '*'], ['SELECT', 5], ['KEYS', '*']])[1:],
-              [':4', [], '+OK', []])
+        for database in '4', '5':
+            c.must('mput', 'u0', '1', f'u{COUNT}', '1', '--bucket', database, '-c', 'strong', '--timeout', '30s')
+        equal(r.pipeline([['SELECT', 0], ['EVAL', script, 0], ['SELECT', 4], ['KEYS', '*'], ['SELECT', 5],
+                          ['KEYS', '*']])[1:], [':4', '+OK', [], '+OK', []])
 
 
 def a_script_reads_each_of_many_keys_before_it_deletes_it(c):

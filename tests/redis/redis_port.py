@@ -250,15 +250,6 @@ def the_documented_commands_are_those_of_the_port(c):
         equal(sorted(names), sorted(name.decode().upper() for name in r('COMMAND', 'LIST')))
 
 
-def flushall_empties_only_database_0_and_the_selected_one(c):
-    for bucket in ('0', '1', '2', 'redis'):
-        c.must('put', 'flush', bucket, '--bucket', bucket, '-c', 'strong')
-    with connect(c) as r:
-        equal(r.pipeline([['SELECT', 2], ['FLUSHALL']]), ['+OK', '+OK'])
-    equal([c.run('get', 'flush', '--bucket', bucket, '-c', 'strong')[1] for bucket in ('0', '1', '2', 'redis')],
-          [b'0', b'1', b'', b''])
-
-
 def database_0_does_not_take_a_number_that_holds_keys(c):
     def number(cluster):
         return str(next(row['number'] for row in cluster.json('bucket', 'ls') if row['name'] == 'redis'))
@@ -324,7 +315,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          the_cost_of_the_patterns_of_a_connection_is_limited, every_node_knows_the_size_and_expiry_of_a_large_value,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
-         flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
+         database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
          a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
          client_list_shows_the_connections_of_all_shards, a_scan_pages_a_large_collection_that_has_no_pages_yet,

@@ -4,6 +4,9 @@
  * page by page. A walker that flushes deletes the keys of a page before it reads the next one. KEYS with a literal
  * prefix has one walker read the key index instead, if there is one. So has DBSIZE, but only in a small database;
  * otherwise it returns the estimate of a survey (resp_survey.h).
+ *
+ * Databases 1 to 15 are buckets that native clients can use too. FLUSHALL may neither delete their keys nor reply OK while they have
+ * some. So it walks twice, and refuses before its first deletion if the first walk finds such a key.
  */
 #include "base/bytes.h"
 #include "server/access/audit_event.h"
@@ -15,7 +18,7 @@
 
 #define RESP_WALKERS 32u /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
 
-enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_FLUSH_ALL };
+enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_CHECK_ALL, WALK_FLUSH_ALL };
 
 enum { DOOMED_HEAD_SIZE = 6 }; /* bucket u32 | key size u16, before each key */
 
@@ -29,6 +32,7 @@ struct commands_walk {
 	enum walk_kind kind;
 	struct slice pattern;
 	uint32_t partitions, next_partition;
+	uint32_t walking; /* walkers that have not ended */
 	uint32_t database_0;
 	uint64_t count;
 	bool is_local;   /* FLUSHDB at level available, without a quorum: it deletes what this node has */
@@ -67,9 +71,8 @@ static void prepare_step(struct resp_call *call, struct scan_pager *pager, struc
 	r->prefix = resp_glob_prefix(walk->pattern);
 	r->range.keys_only = true;
 	scan_pager_fill(&w->pager, call->session->shard->index % walk->partitions, m);
-	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
-	if ((walk->kind == WALK_FLUSH && !walk->is_local) ||
-	    walk->kind == WALK_FLUSH_ALL) { /* no acknowledged key may survive */
+	r->all_buckets = walk->kind == WALK_CHECK_ALL || walk->kind == WALK_FLUSH_ALL;
+	if ((walk->kind == WALK_FLUSH && !walk->is_local) || r->all_buckets) { /* no acknowledged key may survive */
 		r->level = LEVEL_STRONG;
 		r->local.awaits_held = pager->partition < RESP_WALKERS && pager->cursor.size == 0;
 	}
@@ -82,15 +85,44 @@ static void doom(struct walker *w, uint32_t bucket, struct slice key)
 	buf_append_slice(&w->doomed, key);
 }
 
-/* Any other bucket, numbered or named, may belong to an application that has nothing to do with Redis. */
-static bool is_database(const struct resp_call *call, const struct commands_walk *walk, uint32_t bucket)
+/** The number from 1 to DATABASES_MAX by which SELECT reaches BUCKET, or 0. */
+static uint32_t database_of(const struct catalog *catalog, uint32_t bucket)
+{
+	for (uint32_t database = 1; database <= DATABASES_MAX; database++) {
+		if (bucket == catalog_database_bucket(catalog, database))
+			return database;
+	}
+	return 0;
+}
+
+/** True if FLUSHALL empties BUCKET. Any other may belong to an application that has nothing to do with Redis. */
+static bool belongs_to_redis(const struct resp_call *call, const struct commands_walk *walk, uint32_t bucket)
 {
 	const struct shard *shard = call->session->shard;
-	uint64_t count = shard->server->config->redis_flushall_databases;
-	bool found = bucket == call->bucket || bucket == walk->database_0 || (bucket > 0 && bucket < count);
-	for (uint32_t database = 1; !found && database < count && database <= DATABASES_MAX; database++)
-		found = bucket == catalog_database_bucket(node_core_catalog(shard->node.core), database);
-	return found;
+	const struct catalog *catalog = node_core_catalog(shard->node.core);
+	const struct catalog_bucket *named = catalog ? catalog_bucket_numbered(catalog, bucket) : NULL;
+	uint32_t database = database_of(catalog, bucket), number = database != 0 ? database : bucket;
+	if (bucket == walk->database_0 || (number > 0 && number < shard->server->config->redis_flushall_databases))
+		return true;
+
+	/* The port gives a database its name at the first write. A dropped one's successor has that name too. */
+	if (database != 0 && named && (named->policy.promotes || bucket != database))
+		return true;
+
+	/* Any Redis program may select 1 to 15. Whoever selects another bucket, or has named that one, means it. */
+	return bucket == call->bucket && (database == 0 || named);
+}
+
+static void check_bucket(struct resp_call *call, struct commands_walk *walk, uint32_t bucket)
+{
+	uint32_t database = database_of(node_core_catalog(call->session->shard->node.core), bucket);
+	if (belongs_to_redis(call, walk, bucket))
+		walk->count++;
+	else if (database != 0)
+		resp_call_fail(call,
+			       "ERR nothing was deleted: database %u has keys that may belong to native clients; "
+			       "empty each database with FLUSHDB, or raise redis.flushall_databases",
+			       database);
 }
 
 static void visit(struct resp_call *call, struct commands_walk *walk, struct walker *w,
@@ -105,8 +137,11 @@ static void visit(struct resp_call *call, struct commands_walk *walk, struct wal
 	case WALK_FLUSH:
 		doom(w, call->bucket, item->key);
 		return;
+	case WALK_CHECK_ALL:
+		check_bucket(call, walk, item->bucket);
+		return;
 	case WALK_FLUSH_ALL:
-		if (is_database(call, walk, item->bucket))
+		if (belongs_to_redis(call, walk, item->bucket))
 			doom(w, item->bucket, item->key);
 		return;
 	case WALK_KEYS:
@@ -118,6 +153,17 @@ static void visit(struct resp_call *call, struct commands_walk *walk, struct wal
 			resp_call_fail(call, RESP_TOO_LARGE " more than %u keys or %u MiB match; use SCAN",
 				       count_max, size_max >> 20);
 		return;
+	}
+}
+
+/** Starts the walkers up to END, each with the partition of its number. */
+static void start_walkers(struct resp_call *call, struct commands_walk *walk, uint32_t end)
+{
+	walk->next_partition = walk->walking = MIN(walk->partitions, end);
+	for (uint32_t i = 0; i < MIN(walk->partitions, end); i++) {
+		struct walker *w = &walk->walkers[i];
+		w->pager.partition = i;
+		resp_query_start(call, OP_SCAN, &w->pager);
 	}
 }
 
@@ -136,8 +182,12 @@ static void take_step(struct resp_call *call, struct scan_pager *pager, const st
 		if (!w->pager.indexed && result->cursor.size == 0)
 			w->pager.partition = walk->next_partition++;
 	}
-	if (is_deleting(w) || w->pager.partition < walk->partitions)
+	if (is_deleting(w) || w->pager.partition < walk->partitions) {
 		resp_query_start(call, OP_SCAN, pager);
+	} else if (walk->kind == WALK_CHECK_ALL && --walk->walking == 0 && walk->count > 0 && !call->failed) {
+		walk->kind = WALK_FLUSH_ALL;
+		start_walkers(call, walk, RESP_WALKERS);
+	}
 }
 
 static void finish_walk(struct resp_call *call)
@@ -151,17 +201,6 @@ static void finish_walk(struct resp_call *call)
 		resp_reply_integer(out, (int64_t)walk->count);
 	} else {
 		resp_reply_status(out, "OK");
-	}
-}
-
-/** Starts the walkers up to END, each with the partition of its number. */
-static void start_walkers(struct resp_call *call, struct commands_walk *walk, uint32_t end)
-{
-	walk->next_partition = MIN(walk->partitions, end);
-	for (uint32_t i = 0; i < MIN(walk->partitions, end); i++) {
-		struct walker *w = &walk->walkers[i];
-		w->pager.partition = i;
-		resp_query_start(call, OP_SCAN, &w->pager);
 	}
 }
 
@@ -252,5 +291,5 @@ void cmd_flushdb(struct resp_call *call)
 void cmd_flushall(struct resp_call *call)
 {
 	if (resp_gate_permits(call))
-		flush(call, WALK_FLUSH_ALL);
+		flush(call, WALK_CHECK_ALL);
 }

@@ -116,15 +116,6 @@ void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op)
 	ilist_push_back(&p->main.ops, &op->link);
 }
 
-bool resp_pipeline_waits_for_other_keys(const struct resp_op *op, uint32_t count)
-{
-	if (op->pipeline->count <= count || !op->writes || is_ordered_by_key(op))
-		return false;
-
-	const struct ilink *before = ilist_prev(&op->queue->ops, &op->link);
-	return before && container_of(before, const struct resp_op, link)->hash != op->hash;
-}
-
 void resp_pipeline_run(struct resp_pipeline *p)
 {
 	if (!ilist_is_empty(&p->held_back) && !p->is_unread(p))

@@ -30,6 +30,7 @@ struct resp_queue {
 enum resp_need {
 	NEED_SNAPSHOT,    /* it reads several keys */
 	NEED_READ_LOCKS,  /* and they keep changing */
+	NEED_ORDER,       /* it writes one key, and later commands would be cheaper or atomic with a name */
 	NEED_WRITE_LOCKS, /* it writes, and uses several keys */
 	NEED_PAGES,       /* it writes to a large collection */
 };
@@ -78,9 +79,6 @@ void resp_pipeline_release(struct resp_pipeline *p);
 
 /** Appends OP, which is new or rewound. Submit all that have arrived before the pipeline runs, so that they can form a batch. */
 void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op);
-
-/** True if OP, just submitted, is a write that has to wait for COUNT or more operations, of which the last has another key. */
-bool resp_pipeline_waits_for_other_keys(const struct resp_op *op, uint32_t count);
 
 /** Starts what may start: now, which is not for the inside of a core's reply, or soon. */
 void resp_pipeline_run(struct resp_pipeline *p);

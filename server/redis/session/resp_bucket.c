@@ -50,6 +50,21 @@ bool resp_bucket_resolve(struct resp_session *s)
 	return true;
 }
 
+/** A flush is none, or FLUSHALL would take a bucket of native clients for a database. */
+static bool is_strong_write(const struct resp_call *call)
+{
+	return (call->command->flags & (RESP_WRITE | RESP_PUBLISHES | RESP_ALL_KEYS)) == RESP_WRITE &&
+	       resp_call_policy(call).level == LEVEL_STRONG;
+}
+
+/** MSET, DEL and UNLINK would run key by key. A block or a script finds out what it needs when it commits. */
+static bool writes_several_keys(const struct resp_call *call)
+{
+	const struct resp_command *command = call->command;
+	return !call->session->in_multi && !(command->flags & RESP_SCRIPT) && command->key_step > 0 &&
+	       call->argc > 1 + (uint32_t)command->key_step;
+}
+
 bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
@@ -62,7 +77,10 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 	if (flags & RESP_WATCHES)
 		return resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
 	if ((flags & (RESP_TRANSACTS | RESP_WRITE | RESP_SCRIPT)) == (RESP_TRANSACTS | RESP_WRITE))
-		return !s->in_multi && resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
+		return resp_naming_is_due(s, s->bucket.number, s->in_multi ? NEED_ORDER : NEED_WRITE_LOCKS);
+	if (is_strong_write(call))
+		return resp_naming_is_due(s, s->bucket.number,
+					  writes_several_keys(call) ? NEED_WRITE_LOCKS : NEED_ORDER);
 	uint32_t at = resp_command_first_key(call->command);
 	return (flags & RESP_WRITE) && call->command->key_step == 0 && at < call->argc &&
 	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[at])) &&

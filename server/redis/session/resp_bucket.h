@@ -4,7 +4,7 @@
  * that needs it creates, as a rule with the number of the spare bucket (catalog_spare.h). Any other number is the bucket
  * with that number, or its successor (catalog_database_bucket).
  *
- * Databases 1 to 15 get a name and strong writes when they need transactions: see resp_naming.h.
+ * Databases 1 to 15 get a name and strong writes at their first write: see resp_naming.h.
  *
  * A standby gets its buckets from its follower alone. There, a missing database 0 reads as empty, and reads need no name.
  */
@@ -33,7 +33,7 @@ struct resp_bucket {
 /** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */
 MUST_USE bool resp_bucket_resolve(struct resp_session *s);
 
-/** True if CALL is sure to need transactions, and its database, which is resolved, can be named for that first. */
+/** True if the database of CALL, which is resolved, is to be named before CALL runs. */
 bool resp_bucket_needs_name(const struct resp_call *call);
 
 /** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds and it needs no name, and then leaves the call waiting again. */

@@ -9,8 +9,6 @@
 #include "server/redis/engine/resp_request.h"
 #include "server/redis/shared/resp_host.h"
 
-#define RESP_LONG_PIPELINE 64u /* commands */
-
 static const struct catalog *catalog_of(const struct resp_session *s)
 {
 	return node_core_catalog(s->shard->node.core);
@@ -40,6 +38,8 @@ bool resp_naming_allows_reads(const struct resp_session *s, uint32_t number) { r
 /* With a node down the name would not be confirmed, so it would not help those that can do without. */
 static bool is_worth_name(const struct resp_session *s, enum resp_need need)
 {
+	if (need == NEED_ORDER)
+		return all_are_up(s) && catalog_of(s)->bucket_count < BUCKETS_MAX;
 	return need == NEED_WRITE_LOCKS || ((need == NEED_PAGES || need == NEED_READ_LOCKS) && all_are_up(s));
 }
 
@@ -111,21 +111,4 @@ bool resp_naming_delays(struct resp_call *call, uint32_t number, enum resp_need 
 						     ? catalog_bucket_numbered(catalog_of(s), number)
 						     : NULL;
 	return named && catalog_bucket_is_unconfirmed(named) && all_are_up(s) && resp_call_has_time(call);
-}
-
-void resp_naming_advise(struct resp_call *call)
-{
-	struct resp_session *s = call->session;
-	if (!lacks_name(s, call->bucket) || s->shared->namings[call->bucket].is_advised)
-		return;
-
-	if (!resp_pipeline_waits_for_other_keys(&call->op, RESP_LONG_PIPELINE))
-		return;
-
-	s->shared->namings[call->bucket].is_advised = true;
-	log_warn(
-		"redis.pipeline_slow", L_U64("database", call->bucket), L_U64("client", s->id),
-		L_STR("advice",
-		      "it has no transactions, so pipelines run one key at a time; if its writes may need a quorum, "
-		      "run 'kvctl bucket create redis-dbN --number N --strong-writes' for database N"));
 }

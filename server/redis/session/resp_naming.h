@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Names databases 1 to 15 when they need transactions (decision 0194).
+ * Names databases 1 to 15, which gives them the transactions of database 0 (decision 0194).
  *
- * Locks and pages exist only in a named bucket with strong writes, and such a bucket has lost its eventual writes permanently. So
- * the port names a database as late as it can: for a command that is always a transaction, when a script or a block is about to
- * commit a write together with other keys, or when a collection has grown large. The keys stay. For the shard's thread.
+ * Locks and pages exist only in a named bucket with strong writes. The port names a database before its first strong write. But a name
+ * that not every node confirms makes transactions fail, and a client that has chosen a weaker level counts on eventual writes. In both cases
+ * the name waits until a command cannot do without it. The keys stay. For the shard's thread.
  */
 #ifndef KV_SERVER_REDIS_NAMING_H
 #define KV_SERVER_REDIS_NAMING_H
@@ -22,11 +22,5 @@ bool resp_naming_is_due(struct resp_session *s, uint32_t number, enum resp_need 
 
 /** Has it named if that is due. True while CALL should wait and ask again; call->unnamed is set if it has waited in vain. */
 bool resp_naming_delays(struct resp_call *call, uint32_t number, enum resp_need need);
-
-/**
- * CALL has been submitted in a bucket without transactions. A long pipeline is slow there, but works, so it is no reason to take the
- * eventual writes away from other programs. This logs once that a name would help.
- */
-void resp_naming_advise(struct resp_call *call);
 
 #endif

@@ -210,6 +210,4 @@ void resp_steps_submit(struct resp_call *call)
 	call->op.bucket = call->bucket;
 	resp_call_suspend(call);
 	resp_pipeline_submit(&s->pipeline, &call->op);
-	if (!call->op.policy.strong_writes)
-		resp_naming_advise(call);
 }

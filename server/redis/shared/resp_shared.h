@@ -33,8 +33,7 @@ struct resp_creation {
 /** One shard's last request to name a database (session/resp_naming.h). */
 struct resp_naming {
 	char name[DATABASE_NAME_SIZE];
-	usec_t next_us;  /* it is not repeated earlier */
-	bool is_advised; /* see resp_naming_advise */
+	usec_t next_us; /* it is not repeated earlier */
 };
 
 #define RESP_AUDIENCE_ANSWERS 256u
