@@ -71,7 +71,7 @@ static const char usage[] =
 	"SIGHUP reloads the settings that can change at run time.\n\n"
 	"  -c, --config FILE   configuration file (YAML); docs/reference/configuration.md lists the keys\n"
 	"      --check-config  check the configuration and exit with 0 if it is valid, 2 if not\n"
-	"      --dev           run a one-node cluster in a temporary directory that is removed on exit\n"
+	"      --dev           run a one-node cluster; without a node.data_dir, its data is removed on exit\n"
 	"      --moved         announce a changed peer address to the other nodes\n"
 	"      --version       print the version and exit\n"
 	"  -h, --help          print this help and exit\n\n"
@@ -407,9 +407,9 @@ static int recover(const struct config *config, const struct recovery_order *ord
 }
 
 /** Makes the directory of --dev and has the configuration use it; NULL if that failed or the user named one. */
-static const char *dev_directory(char path[64])
+static const char *dev_directory(struct slice yaml, char path[64])
 {
-	if (getenv("KVD_NODE_DATA_DIR"))
+	if (getenv("KVD_NODE_DATA_DIR") || config_names_data_dir(yaml))
 		return NULL;
 	snprintf(path, 64, "/tmp/kvd-dev-XXXXXX");
 	if (!mkdtemp(path)) {
@@ -465,17 +465,25 @@ int main(int argc, char **argv)
 	int code = parse_options(argc, argv, &options);
 	if (code >= 0)
 		return code;
+	/* The storage engine creates its files and directories with whatever the umask allows. */
+	umask(S_IRWXG | S_IRWXO);
+	if (options.read_backup)
+		secret_protect_output(STDOUT_FILENO);
+
 	const char *key_files = options.key_files ? options.key_files : getenv("KVD_STORAGE_ENCRYPTION_KEY_FILE");
 	if (options.salvage)
 		return salvage_run(options.backups[0], options.backups[1], key_files);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
 				       options.output, key_files, options.pieces, options.no_expiry);
-	char path[64];
-	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};
-	CLEANUP(buf_release) struct buf why = BUF_INIT;
-	enum kv_status status = config_load(options.config_file, (const char *const *)environ, &config, &why);
+	CLEANUP(buf_release) struct buf yaml = BUF_INIT, why = BUF_INIT;
+	enum kv_status status = config_read(options.config_file, &yaml, &why); /* once, since it may be a pipe */
+	char path[64];
+	const char *temporary = options.dev ? dev_directory(buf_slice(&yaml), path) : NULL;
+	if (status == KV_OK)
+		status = config_parse(buf_slice(&yaml), options.config_file ? options.config_file : "configuration",
+				      (const char *const *)environ, &config, &why);
 	fputs(buf_cstr(&why), stderr); /* errors or warnings */
 	if (status != KV_OK) {
 		code = EXIT_USAGE;

@@ -70,6 +70,16 @@ static uint64_t raise_descriptor_limit(uint64_t wanted, _Atomic uint64_t *ret_op
 	return fits;
 }
 
+/** Earlier releases created files by the caller's umask. A new backup links to those files, and a copy of it keeps their modes. */
+static void protect_old_files(const char *data_dir)
+{
+	CLEANUP(buf_release) struct buf store = BUF_INIT, backups = BUF_INIT;
+	buf_printf(&store, "%s/store", data_dir);
+	buf_printf(&backups, "%s/" BACKUPS_DIRECTORY, data_dir);
+	secret_protect_tree(buf_cstr(&store));
+	secret_protect_tree(buf_cstr(&backups));
+}
+
 static enum kv_status open_store(struct server *s, struct error *err)
 {
 	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
@@ -94,6 +104,7 @@ static enum kv_status open_store(struct server *s, struct error *err)
 		status = files_check_room(disk, err);
 	if (status != KV_OK)
 		return status;
+	protect_old_files(s->config->node_data_dir);
 	uint64_t headroom = MAX(commit_default_reserve(disk), s->config->limits_disk_reserve);
 	brake_init(&s->upkeep.brake, s->config->node_data_dir, s->config->limits_disk_reserve);
 	status = store_rocks_open(

@@ -97,7 +97,7 @@ bool sync_file_begin(struct sync_file *file, int directory, uint64_t sequence)
 	CLEANUP(rocks_files_release) struct rocks_files logs = {0};
 	if (!rocks_dir_list(directory, ".log", &logs))
 		return false;
-	int fd = openat(directory, SYNC_POINT_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+	int fd = openat(directory, SYNC_POINT_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return false;
 	*file = (struct sync_file){.active = true,

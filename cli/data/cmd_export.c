@@ -2,6 +2,7 @@
 /* export: what load reads. */
 #include <kv/catalog.h>
 
+#include "base/secret.h"
 #include "cli/cluster/cluster_time.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -279,6 +280,7 @@ int cmd_export(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	if (x.options.level == KV_LEVEL_STRONG)
 		survey_warn_of_lone_writes(ctl);
+	secret_protect_output(fileno(stdout));
 	interrupt_defer();
 	code = run_export(&x);
 	kv_scan_close(x.scan);

@@ -107,7 +107,7 @@ enum kv_status dev_node_create(const struct dev_node *node, const char *region, 
 	struct relay_trips trips;
 	dev_node_cluster_dir(node, dir);
 	unsigned zone = !*region && relay_load(dir, &trips) ? relay_zone(node->number) + 1 : node->number;
-	if (mkdir(node->dir, 0755) != 0 && errno != EEXIST)
+	if (mkdir(node->dir, 0700) != 0 && errno != EEXIST)
 		return error_set(err, KV_IO, "cannot create %.180s: %s", node->dir, strerror(errno));
 	enum kv_status status = node->number == 1 ? create_secret(node, err) : KV_OK;
 	if (status != KV_OK)

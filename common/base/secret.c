@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <libgen.h>
 #include <pwd.h>
 #include <string.h>
@@ -65,8 +66,29 @@ enum kv_status secret_claim_directory(const char *path, struct error *err)
 			"user %u cannot write to %.100s; give it to that user (chown), or let one of its groups "
 			"write there (fsGroup in a pod)",
 			geteuid(), path);
-	umask(umask(S_IRWXO) | S_IRWXO);
 	return KV_OK;
+}
+
+void secret_protect_output(int fd)
+{
+	struct stat about;
+	if (fstat(fd, &about) == 0 && S_ISREG(about.st_mode) && about.st_size == 0)
+		(void)!fchmod(fd, about.st_mode & S_IRWXU);
+}
+
+static int protect_entry(const char *path, const struct stat *about, int kind, struct FTW *at)
+{
+	if (kind != FTW_SL && about->st_uid == geteuid() && (about->st_mode & (S_IRWXG | S_IRWXO)))
+		(void)!chmod(path, about->st_mode & ALLPERMS & ~(mode_t)(S_IRWXG | S_IRWXO));
+	return 0;
+}
+
+void secret_protect_tree(const char *path)
+{
+	enum { OPEN_DIRECTORIES_MAX = 8 };
+	CLEANUP(free_ptr) char *real = realpath(path, NULL);
+	if (real)
+		(void)nftw(real, protect_entry, OPEN_DIRECTORIES_MAX, FTW_PHYS);
 }
 
 static enum kv_status unreadable(const char *path, struct error *err)

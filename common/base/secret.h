@@ -18,10 +18,15 @@ enum kv_status secret_check(int fd, const char *path, const char *what, struct e
 
 /**
  * Judges the data directory PATH. It is this user's, or a volume that root or a setgid group shares with this user. In any other
- * one, the process would create files that the owner cannot open. KV_REFUSED; KV_IO. Others may be able to enter a shared volume, so
- * this then takes their permissions out of the process's umask; call it before threads start.
+ * one, the process would create files that the owner cannot open. KV_REFUSED; KV_IO.
  */
 enum kv_status secret_claim_directory(const char *path, struct error *err);
+
+/** Before stored values are written to FD: if that is an empty file, as a shell's > makes it, only its owner keeps access. */
+void secret_protect_output(int fd);
+
+/** Takes the access of the group and of others from all that this user owns in PATH, which may be a link, or missing. */
+void secret_protect_tree(const char *path);
 
 /** As secret_read, for a file that must pass secret_check. */
 enum kv_status secret_read_checked(const char *path, char *ret, size_t room, struct error *err);

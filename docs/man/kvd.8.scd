@@ -34,7 +34,8 @@ Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that on
 	on this machine are reported but do not make it invalid.
 
 *--dev*
-	Run a one-node cluster in a temporary directory, which is removed on exit.
+	Run a one-node cluster. Without a *node.data_dir*, it uses a temporary directory,
+	which is removed on exit.
 
 *--moved*
 	Confirm that the node's peer address has changed. The node notifies the others.

@@ -46,7 +46,7 @@ static const struct config_key keys[] = {
 	    "Node name: up to 64 letters, digits, `-`, `_` or `.`. Defaults to the host name"),
 	KEY("node", "data_dir", CONFIG_TEXT, NULL, 1, 3072, node_data_dir,
 	    "Directory for the node's identity, data, backups and addresses, created if missing. "
-	    "Required, except with `--dev`"),
+	    "Required, except with `--dev`, which then uses a temporary one"),
 	KEY("node", "region", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_region,
 	    "Data centre; same syntax as `node.name`. Each region has its own number of replicas"),
 	KEY("node", "zone", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_zone,
@@ -77,8 +77,8 @@ static const struct config_key keys[] = {
 	    "Patterns that do not name keyspace notifications, such as `*`, get them even without "
 	    "`CONFIG SET notify-keyspace-events`."),
 	KEY("redis", "flushall_databases", CONFIG_COUNT, "1", 1, 65536, redis_flushall_databases,
-	    "`FLUSHALL` empties the selected database and those below this number. Database N is the bucket with the "
-	    "number N, so raise it only if no other application uses those buckets."),
+	    "`FLUSHALL` also empties the buckets from 1 to below this number, whoever wrote to them. "
+	    "Raise it only if no other application uses those buckets."),
 	KEY("advertise", "client", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_client,
 	    "Address that clients use to reach this node. Defaults to `listen.client`"),
 	KEY("advertise", "peer", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_peer,
@@ -98,7 +98,7 @@ static const struct config_key keys[] = {
 	    join_initial_partitions,
 	    "Number of partitions of the cluster that they form: a power of two, 16 to 4096"),
 	KEY("join", "initial_replicas", CONFIG_COUNT, "0", 0, REPLICAS_MAX, join_initial_replicas,
-	    "Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes"),
+	    "Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 until there are three nodes. With 1, it stays 1 then"),
 	KEY("join", "initial_regions", CONFIG_REGIONS, "", 0, 3072, join_initial_regions,
 	    "In place of that, the replicas of each region, like `east=3,west=3`, or as a list or a map. Empty means that default for each"),
 	KEY("join", "cluster_name", CONFIG_NAME, "kvd", 1, NAME_SIZE_MAX, join_cluster_name, "Its name"),
@@ -429,8 +429,20 @@ enum kv_status config_parse(struct slice yaml, const char *file, const char *con
 	return KV_OK;
 }
 
-static enum kv_status read_file(const char *file, struct buf *ret, struct buf *why)
+bool config_names_data_dir(struct slice yaml)
 {
+	struct config_text texts[ARRAY_SIZE(keys)] = {{0}};
+	CLEANUP(buf_release) struct buf ignored = BUF_INIT;
+	bool names = config_yaml_parse(yaml, "", keys, ARRAY_SIZE(keys), texts, &ignored) == KV_OK &&
+		     texts[config_find(slice_str("node.data_dir")) - keys].value != NULL;
+	config_yaml_release(texts, ARRAY_SIZE(texts));
+	return names;
+}
+
+enum kv_status config_read(const char *file, struct buf *ret, struct buf *why)
+{
+	if (!file)
+		return KV_OK;
 	int fd = open(file, O_RDONLY | O_CLOEXEC);
 	struct stat about;
 	if (fd < 0 || fstat(fd, &about) != 0) {
@@ -456,11 +468,9 @@ static enum kv_status read_file(const char *file, struct buf *ret, struct buf *w
 enum kv_status config_load(const char *file, const char *const *environment, struct config *ret, struct buf *why)
 {
 	CLEANUP(buf_release) struct buf yaml = BUF_INIT;
-	if (file) {
-		enum kv_status status = read_file(file, &yaml, why);
-		if (status != KV_OK)
-			return status;
-	}
+	enum kv_status status = config_read(file, &yaml, why);
+	if (status != KV_OK)
+		return status;
 	return config_parse(buf_slice(&yaml), file ? file : "configuration", environment, ret, why);
 }
 

@@ -154,6 +154,12 @@ enum kv_status config_parse(struct slice yaml, const char *file, const char *con
 /** The same for a file on disk; file NULL: defaults and environment only. KV_IO if the file cannot be read. */
 enum kv_status config_load(const char *file, const char *const *environment, struct config *ret, struct buf *why);
 
+/** The first half of config_load: puts the text of FILE, which may be NULL, into the empty RET. */
+enum kv_status config_read(const char *file, struct buf *ret, struct buf *why);
+
+/** True if YAML can be parsed, and sets node.data_dir. */
+bool config_names_data_dir(struct slice yaml);
+
 /** Bytes for records in memory, of all shards together: as configured, or what suits the machine. */
 uint64_t config_record_cache(const struct config *config);
 

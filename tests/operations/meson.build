@@ -11,6 +11,7 @@ python_tests += {
     'suite': ['cli', 'sanitized'], 'is_parallel': parallel_unless_sanitized},
   'lost_region': {'args': [files('lost_region.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'mistakes': {'args': [files('mistakes.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
+  'own_files': {'args': [files('own_files.py'), kvctl, kvd]},
   'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
   'region_changes': {'args': [files('region_changes.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
