@@ -712,13 +712,6 @@ static int verify_on_nodes(struct asking *a)
 		return EXIT_NOT_FOUND;
 	}
 
-	/* A restore would take the same word for that directory. */
-	struct stat local;
-	if (stat(a->name, &local) == 0 && S_ISDIR(local.st_mode))
-		ctl_say(a->ctl,
-			"warning: this checks the backup on the nodes, not the directory ./%s; for that, run kvctl backup verify ./%s",
-			a->name, a->name);
-
 	for (size_t i = 0; i < a->count; i++)
 		a->parts[i].open &= entry_of(&a->parts[i], a->name) != NULL;
 	if (!work_and_wait(a, KV_BACKUP_VERIFY))
@@ -742,18 +735,23 @@ static int verify_on_nodes(struct asking *a)
 	return code == 0 ? verify_quorums(a) : code;
 }
 
+static int verify_copies(struct ctl *ctl)
+{
+	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
+	int code = 0;
+	for (int i = 0; i < ctl->operand_count; i++)
+		backup_parts_add(&parts, ctl->operands[i]);
+	for (size_t i = 0; i < parts.count; i++)
+		code = ctl_worse(code, verify_directory(ctl, parts.paths[i]));
+	return code == 0 ? verify_together(ctl, &parts) : code;
+}
+
 int cmd_backup_verify(struct ctl *ctl)
 {
 	struct asking a;
 	int code = 0;
-	if (strchr(ctl->operands[0], '/')) {
-		CLEANUP(backup_parts_release) struct backup_parts parts = {0};
-		for (int i = 0; i < ctl->operand_count; i++)
-			backup_parts_add(&parts, ctl->operands[i]);
-		for (size_t i = 0; i < parts.count; i++)
-			code = ctl_worse(code, verify_directory(ctl, parts.paths[i]));
-		return code == 0 ? verify_together(ctl, &parts) : code;
-	}
+	if (strchr(ctl->operands[0], '/'))
+		return verify_copies(ctl);
 	if (ctl->operand_count > 1)
 		return ctl_usage(ctl, "expected one backup name, or directories whose paths contain a slash");
 	if (!backup_name_is_good(slice_str(ctl->operands[0])))
@@ -762,7 +760,13 @@ int cmd_backup_verify(struct ctl *ctl)
 		return code;
 	code = verify_on_nodes(&a);
 	asking_release(&a);
-	return code;
+
+	/* A restore would take the same word for that directory, so a success must hold for it too. */
+	struct stat local;
+	if (code != 0 || stat(ctl->operands[0], &local) != 0 || !S_ISDIR(local.st_mode))
+		return code;
+	ctl_say(ctl, "the nodes' parts are whole; now checking the directory ./%s", ctl->operands[0]);
+	return verify_copies(ctl);
 }
 
 int cmd_backup_rm(struct ctl *ctl)

@@ -294,7 +294,6 @@ int cmd_backup_restore(struct ctl *ctl)
 		reader.pieces /= 2;
 	const struct restore_source source = {.cluster = cluster,
 					      .state = buf_cstr(&state),
-					      .tolerates_keys = true,
 					      .pieces = reader.pieces,
 					      .variant = variant,
 					      .arg = &reader,

@@ -45,7 +45,7 @@ static enum kv_status read_newest_catalog(const struct standby *s, json_t *entri
 
 static int check_new(struct ctl *ctl, struct restore_target *target, const json_t *entries)
 {
-	int code = restore_target_check(target, ctl, /* identity= */ NULL, /* tolerates_keys= */ false);
+	int code = restore_target_check(target, ctl, /* identity= */ NULL);
 	return code == 0 ? restore_buckets_check_standby(ctl, entries) : code;
 }
 

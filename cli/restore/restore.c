@@ -64,7 +64,8 @@ static int prepare_partial(struct restore *r)
 		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
 	if (code != 0 || (ctl->args.dry_run && r->buckets.created > 0))
 		return code;
-	r->lease = (struct restore_lease){.bucket = r->buckets.items[0].to, .identity = r->identity};
+	r->lease = (struct restore_lease){
+		.bucket = r->buckets.items[0].to, .identity = r->identity, .is_foreign = !r->target.same_cluster};
 	return restore_lease_take(&r->lease, ctl);
 }
 
@@ -74,7 +75,7 @@ static int confirm_mix(const struct restore *r)
 	struct ctl preview = *r->ctl;
 	struct kv_cluster_info here;
 	struct kv_error err;
-	if (!r->target.mixes || preview.args.yes || preview.args.dry_run || !confirm_is_possible())
+	if (!r->target.needs_consent)
 		return 0;
 	if (kv_cluster_info(preview.client, &here, &err) != KV_OK)
 		return ctl_fail(&preview, NULL, &err);
@@ -100,7 +101,7 @@ static int prepare_full(struct restore *r)
 	struct ctl *ctl = r->ctl;
 	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
 	if (code == 0)
-		code = restore_target_check(&r->target, ctl, r->identity, r->source->tolerates_keys);
+		code = restore_target_check(&r->target, ctl, r->identity);
 	if (code == 0)
 		code = confirm_mix(r);
 	if (code == 0)

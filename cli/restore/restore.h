@@ -24,9 +24,8 @@ struct restore_source {
 	const char *cluster; /* the ID of the cluster whose data it holds */
 	const char *state;   /* which of that cluster's states it is, in words, like "the mark of TIME" */
 	bool archived;       /* that cluster was, whatever the entries say */
-	bool tolerates_keys; /* that clients wrote to the target: scripts probe a new cluster before they restore a backup */
-	uint32_t pieces;  /* that its rows are divided into (restore_progress.h) */
-	uint64_t variant; /* tells apart sources of one state that may differ in their rows */
+	uint32_t pieces;     /* that its rows are divided into (restore_progress.h) */
+	uint64_t variant;    /* tells apart sources of one state that may differ in their rows */
 	uint64_t
 		time_ms; /* of the state, by its cluster's clock; 0: values that had expired by then come as tombstones */
 	void *arg;

@@ -71,7 +71,7 @@ static int admit_mix(struct restore_lease *c, struct ctl *ctl, struct slice earl
 	bool is_leased = earlier.size > 0;
 	text_escape_all(&shown, is_leased ? earlier : slice_str("keys"));
 
-	if (is_leased && !ctl->args.yes) {
+	if ((is_leased || c->is_foreign) && !ctl->args.yes) {
 		ctl_say(ctl,
 			"the bucket holds %s, which would be mixed with %s. Restore --into a new bucket, or pass --yes to "
 			"accept parts of transactions",

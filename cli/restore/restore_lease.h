@@ -4,7 +4,8 @@
  *
  * A restore that finds its bucket empty takes a lease on it, by a compare-and-set of a hidden key (schema/hidden_key.h) that names the state.
  * A restore of another state is refused while the first one runs, or the bucket has keys. The lease expires, since a bucket that
- * applications use soon holds neither state. Keys without a lease get a warning only: restoring among them is how a mistake is undone.
+ * applications use soon holds neither state. In the cluster that was backed up, keys without a lease get a warning only: restoring
+ * among them is how a mistake is undone. In any other, a wrong address is enough to aim a restore at them.
  *
  * Functions that return an exit code have reported their error. The client is open.
  */
@@ -15,10 +16,11 @@
 
 enum { RESTORE_LEASE_TTL_MS = 7 * 24 * 3600 * 1000 };
 
-/** The caller sets the first two fields. It owns nothing. */
+/** The caller sets the first three fields. It owns nothing. */
 struct restore_lease {
 	uint32_t bucket;
 	const char *identity;      /* of the state, in words */
+	bool is_foreign;           /* it is a state of another cluster */
 	bool would_refuse;         /* read-only: only --dry-run has let the restore go on */
 	struct kv_version version; /* private: of the key, as last read or written */
 	bool possible;             /* private: the user's grants cover the key */

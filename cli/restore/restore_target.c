@@ -5,6 +5,7 @@
 
 #include "cli/restore/restore_buckets.h"
 #include "cli/restore/restore_login.h"
+#include "cli/text/confirm.h"
 #include "schema/restore_record.h"
 
 int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster)
@@ -75,22 +76,35 @@ static const char *identity_in(const char *record)
 	return record;
 }
 
-int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys)
+static bool records(const struct restore_target *t, const char *identity)
 {
-	const char *earlier = t->info.source, *holds = *earlier ? earlier : "keys";
+	return identity && strcmp(identity_in(t->info.source), identity) == 0;
+}
+
+int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity)
+{
 	struct kv_error err;
 	KV_ASSERT(t->kind == (identity ? RESTORE_FULL : RESTORE_STANDBY));
-	if (identity && strcmp(identity_in(earlier), identity) == 0)
+	if (!*t->info.source) {
+		enum kv_status status = find_key(t, ctl, &err);
+		if (status == KV_NOT_FOUND)
+			return 0;
+
+		/* The keys may be those of another share, which has begun since the record was read. */
+		if (status != KV_OK || (identity && kv_archive_info(ctl->client, &t->info, &err) != KV_OK))
+			return ctl_fail(ctl, NULL, &err);
+	}
+	if (records(t, identity))
 		return 0;
-	enum kv_status status = *earlier ? KV_OK : find_key(t, ctl, &err);
-	if (status != KV_OK)
-		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
+
+	const char *earlier = t->info.source, *holds = *earlier ? earlier : "keys";
 	if (!identity) {
 		ctl_say(ctl, "this cluster holds %s, which a standby would lose; use a new cluster", holds);
 		return status_exit_code(KV_REFUSED);
 	}
-	if (ctl->args.yes || (tolerates_keys && !*earlier)) {
-		t->mixes = true;
+
+	t->needs_consent = !ctl->args.yes && !ctl->args.dry_run && !*earlier && confirm_is_possible();
+	if (ctl->args.yes || t->needs_consent) {
 		ctl_say(ctl,
 			"warning: this cluster holds %s, so the result is a mix of two states, and may have parts of transactions",
 			holds);

@@ -22,7 +22,7 @@ struct restore_target {
 	enum restore_kind kind;
 	bool same_cluster;           /* as the source's */
 	bool empty;                  /* restore_target_check found no key at all */
-	bool mixes;                  /* it found keys or another restore, and let that pass with a warning */
+	bool needs_consent;          /* it found keys, and the person at the terminal has to be asked */
 	bool would_refuse;           /* only --dry-run has let the restore go on */
 	struct kv_archive_info info; /* zero if the user of a partial restore may not read it */
 };
@@ -32,9 +32,9 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 
 /**
  * Refuses a cluster that holds another state than IDENTITY, which is NULL for a new standby. --yes and --dry-run make that a warning,
- * except for a standby. So does TOLERATES_KEYS, if no restore or promotion is recorded. It changes nothing.
+ * except for a standby. So does a terminal, if no restore or promotion is recorded; see needs_consent. It changes nothing.
  */
-int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys);
+int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity);
 
 /** After the check, and before the first change of a full restore. The cluster then reports that restore as incomplete. */
 int restore_target_begin(struct restore_target *t, struct ctl *ctl, const char *identity);

@@ -52,10 +52,14 @@ def parts_of_two_days_fail_every_check(c):
     equal(verdicts(c, today[0], today[0]), (DAMAGED, REFUSED))
     c.must('backup', 'verify', f'{yesterday}/n1', today[0])  # one node's series
 
-    beside_copy = subprocess.run([c.kvctl, 'backup', 'verify', 'nightly'], env=c.environment, cwd=c.base,
-                                 check=True,
-                                 capture_output=True, encoding='utf-8')
-    contains(beside_copy.stderr, 'for that, run kvctl backup verify ./nightly')
+    def verify_beside_copy():
+        return subprocess.run([c.kvctl, 'backup', 'verify', 'nightly'], env=c.environment, cwd=c.base, check=False,
+                              capture_output=True).returncode
+
+    equal(verify_beside_copy(), 0)
+    table = glob.glob(f'{yesterday}/n3/*.sst')[0]
+    shutil.move(table, c.path('lost'))
+    equal(verify_beside_copy(), DAMAGED)
     claim('./nightly', 'not in', c.run('backup', 'verify', 'nightly')[2])
 
     shutil.rmtree(today[0])
@@ -120,6 +124,20 @@ def a_restore_into_a_cluster_in_use_asks_on_a_terminal(c):
         production.must('get', 'test-mode', *c.tester, *SLOW)
 
 
+def a_script_leaves_a_cluster_in_use_alone(c):
+    with another(c) as production:
+        put(production, 'order', '1')
+        fails(production, REFUSED, '--yes', 'backup', 'restore', c.staging, *SLOW)
+        equal(production.json('backup', 'restore', c.staging, '--dry-run', *SLOW)['would_be_refused'], True)
+        fails(production, REFUSED, 'would be mixed', 'backup', 'restore', back_up(c, 'open'), '--bucket', '0', *SLOW)
+        equal([production.run('get', key, *SLOW)[0] for key in ('test-mode', 'k')], [NOT_FOUND] * 2)
+        equal((production.json('user', 'ls'), production.json('status').get('restore_incomplete')), ([], None))
+
+        production.must('backup', 'restore', c.path('open'), '--bucket', '0', '--yes', *SLOW)
+        production.must('backup', 'restore', c.staging, '--yes', *SLOW)
+        production.must('mget', 'order', 'k', 'test-mode', *c.tester, *SLOW)
+
+
 def abandoning_a_restore_removes_its_admin_and_password(c):
     def leftovers():
         return [user['name'] for user in target.json('user', 'ls', *c.tester, *SLOW)], len(glob.glob(passwords))
@@ -142,6 +160,7 @@ TESTS = [
     parts_without_a_quorum_fail_the_check,
     a_dry_run_counts_and_fails_as_the_restore_does,
     a_restore_into_a_cluster_in_use_asks_on_a_terminal,
+    a_script_leaves_a_cluster_in_use_alone,
     abandoning_a_restore_removes_its_admin_and_password,
 ]
 

@@ -66,8 +66,9 @@ def a_cluster_takes_one_state_only(c):
             fails(target, 0, 'a mix of two states', *second, '--yes')
     with another(c) as target:
         put(target, 'probe', 'v')
-        fails(target, REFUSED, 'holds keys', *firsts[0])
-        fails(target, 0, 'warning: this cluster holds keys', *firsts[1])
+        for first in firsts:
+            fails(target, REFUSED, 'holds keys', *first)
+        fails(target, 0, 'warning: this cluster holds keys', *firsts[1], '--yes')
     with another(c) as target, Background(target, *firsts[0]) as one, Background(target, *seconds[0]) as other:
         done = [restore.process.wait(PATIENCE) == 0 for restore in (one, other)]
         equal((sum(done), values(target, '0')), (1, {'ada': '100'} if done[0] else {'ada': '60', 'bob': '40'}))
