@@ -74,7 +74,8 @@ static const struct command table[] = {
 	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n"
 	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n"
 	 "--prefix counts the matching keys, asks for confirmation, deletes them and prints how many. Without\n"
-	 "a terminal it needs --yes (exit code 11 otherwise). It is not atomic; if it stops, run it again.\n",
+	 "a terminal it needs --yes (exit code 11 otherwise). It is not atomic; if it stops, run it again.\n"
+	 "A prefix is not a pattern: exit code 3 if it has a * and matches no key.\n",
 	 FLAGS(FLAG_MAY_HOLD, WRITE, IF, FLAG_GET, FLAG_FENCE, FLAG_PREFIX, FLAG_YES), ALL_OUTPUTS, OUTPUT_RAW, 0,
 	 0, -1, cmd_del},
 	{DATA, "cas", "KEY [NEW | -]",
@@ -167,8 +168,8 @@ static const struct command table[] = {
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
 	{DATA, "scan", "[PREFIX]", "list keys and values in byte order",
 	 "--from is the lower bound and --to the upper one, also with --reverse. A scan is not a snapshot.\n"
-	 "Table output stops after 1000 entries or --limit, and prints a cursor that resumes the scan without\n"
-	 "repeating entries. Other formats list everything. -o raw prints key TAB value, escaped as in TSV.\n"
+	 "A table on a terminal stops after 1000 entries. That, or --limit, prints a cursor that resumes the\n"
+	 "scan without repeating entries. -o raw prints key TAB value, escaped as in TSV.\n"
 	 "Without a key index, and with --replica or --raw, a scan visits every partition. It then lists keys\n"
 	 "partition by partition, unless --from, --to or --reverse makes kvctl sort them.\n"
 	 "-c eventual reads one replica, which may have missed writes. -c strong reads a quorum:\n"
@@ -319,8 +320,8 @@ static const struct command table[] = {
 	 "  name=NAME    its name, from CLIENT SETNAME or the library's setting \"name\"\n"
 	 "  user=USER    its user\n"
 	 "  ID           its ID; needs --node, because each node has its own IDs\n"
-	 "REQ/S covers two seconds, and REQUESTS the whole connection. A table has at most --limit rows\n"
-	 "(default 50). If some nodes cannot be queried, the exit code is that of the worst failure.\n",
+	 "REQ/S covers two seconds, and REQUESTS the whole connection. On a terminal, a table has at most --limit\n"
+	 "rows (default 50). If some nodes cannot be queried, the exit code is that of the worst failure.\n",
 	 FLAGS(ASK, FLAG_NODE, FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 4, cmd_client_ls},
 	{CLUSTER, "client kill", "FILTER...", "close the connections of clients",
 	 "Closes the connections that kvctl client ls lists for the same filters. Their requests in flight may\n"
@@ -381,8 +382,8 @@ static const struct command table[] = {
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
 	 "kvctl reaches forms the cluster. Without --name, it takes the name in --cluster or in the context.\n"
-	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
-	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n"
+	 "--replicas sets the replication factor. The default is 3. Fewer than three nodes get 1, and the plan\n"
+	 "that adds the third raises it to 3. kvctl cluster replicas changes it.\n"
 	 "If the nodes have a node.region, each region gets that default, or its number in --regions.\n",
 	 FLAGS(CONNECT, FLAG_NAME, FLAG_PARTITIONS, FLAG_REPLICAS, FLAG_REGIONS), 0, OUTPUT_TABLE, 30000, 1, 256,
 	 cmd_cluster_init},
@@ -425,7 +426,8 @@ static const struct command table[] = {
 	 FLAGS(ASK), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
 	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
 	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"
-	 "you run kvctl cluster commit. For a node that takes the place of a dead one, use kvctl node replace.\n",
+	 "you run kvctl cluster commit. For a node that takes the place of a dead one, use kvctl node replace.\n"
+	 "A third node also stages a replication factor of 3; kvctl cluster replicas 1 cancels that.\n",
 	 FLAGS(ASK, FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
 	{CLUSTER, "node replace", "OLD ADDRESS", "stage the replacement of a dead node with an empty one",
 	 "ADDRESS is the peer address (listen.peer) of the empty node. After kvctl cluster commit, it takes\n"
@@ -537,7 +539,7 @@ static const struct command table[] = {
 	{CLUSTER, "backup verify", "NAME | DIR...", "check a backup against its checksums",
 	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
 	 "copied part on this machine, or a folder of parts, and needs no cluster. Given all parts, it also\n"
-	 "has kvd check that no large collection lacks a page.\n"
+	 "has kvd check that no large collection lacks a page. If NAME is also a directory here, both are verified.\n"
 	 "Exit code 10 if anything is damaged or missing, or if a restore would refuse the parts: they are of\n"
 	 "different backups, or lack a quorum. A single copied part only gets a warning for the latter.\n",
 	 FLAGS(ASK, FLAG_ENCRYPTION_KEY_FILE), ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
@@ -551,13 +553,13 @@ static const struct command table[] = {
 	 "Without --bucket, everything is restored into a new cluster of any size: first the cluster-wide\n"
 	 "settings, buckets, roles and users, then the keys. If the backup's cluster required a login, so does\n"
 	 "the new one before it gets a key. If the cluster has keys of its own, kvctl on a terminal lists the\n"
-	 "changes and asks first, unless you pass --yes.\n"
+	 "changes and asks first.\n"
 	 "With --bucket, only that bucket's keys are restored, or those with --prefix. This also works in the\n"
 	 "cluster that was backed up. A bucket that was dropped is created again. Exit code 3 if the backup\n"
 	 "has no such bucket or keys.\n"
 	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition or may hold half a\n"
-	 "transaction, if the cluster or the bucket holds another restore, or if --bucket would put\n"
-	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
+	 "transaction, if the target holds another restore, or is another cluster and has keys there, or if\n"
+	 "--bucket would put keys that needed a login into a cluster that needs none. --yes accepts all of these.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 FLAGS(ASK, FLAG_SOURCE_BUCKET, FLAG_PREFIX, FLAG_INTO, FLAG_OVERWRITE, FLAG_DRY_RUN, FLAG_INFLIGHT,
 	       FLAG_YES, FLAG_ENCRYPTION_KEY_FILE, FLAG_SHARE, FLAG_NO_EXPIRY),
@@ -752,10 +754,12 @@ static const struct command table[] = {
 	 "shell: \"...\", '...', \\ and # for comments. Tab completes commands, flags, keys and nodes. An\n"
 	 "error does not end the shell. Ctrl-C cancels the line; exit, quit or Ctrl-D ends the shell.\n"
 	 "Flags given to kvctl shell are the defaults for every line. History is saved in\n"
-	 "~/.local/state/kvctl/history, except for lines that begin with a space. The exit code is that of the\n"
-	 "last line. For a script, pass --stop-on-error.\n",
-	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES, FLAG_STOP_ON_ERROR, FLAG_RECEIPT), 0,
-	 OUTPUT_TABLE, 0, 0, 0, cmd_shell},
+	 "~/.local/state/kvctl/history, except for lines that begin with a space.\n"
+	 "Input that is not a terminal is a script. It stops at the first line that fails, unless that line\n"
+	 "only finds a key missing (exit code 3). Its exit code is that of its worst line.\n",
+	 FLAGS(CONNECT, FLAG_CONSISTENCY, FLAG_ACKS, FLAG_REPLIES, FLAG_STOP_ON_ERROR, FLAG_KEEP_GOING,
+	       FLAG_RECEIPT),
+	 0, OUTPUT_TABLE, 0, 0, 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
 	 "Saves -e, --cluster, --zone, --region, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
 	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"

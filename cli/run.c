@@ -145,23 +145,6 @@ static int fill_in(struct ctl *ctl, struct contexts *contexts, const enum flag *
 	return named ? 0 : take_context(ctl, contexts, allowed);
 }
 
-/** Most flags have no variable (cli/ctl/args.h), and whoever sets one believes that it counts. */
-static void warn_of_variables(const struct ctl *ctl)
-{
-	for (enum flag flag = 0; flag < FLAG_COUNT; flag++) {
-		if (!flags_have(ctl->command->flags, flag) || flag_info(flag)->environment ||
-		    args_typed(&ctl->args, flag))
-			continue;
-		CLEANUP(buf_release) struct buf name = BUF_INIT;
-		flag_variable(flag, &name);
-		const char *text = getenv(buf_cstr(&name));
-		if (text && *text)
-			ctl_say(ctl, "warning: %s has no effect here; pass --%s%s", buf_cstr(&name),
-				flag_info(flag)->name,
-				flags_have(CONTEXT_FLAGS, flag) ? ", or save it with kvctl ctx add" : "");
-	}
-}
-
 /** A prefix is no pattern, but those who know Redis write user:* for user:. */
 static void warn_of_pattern(const struct ctl *ctl)
 {
@@ -198,10 +181,10 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 	}
 	ctl->operands = argv + first;
 	ctl->operand_count = argc - first;
-	warn_of_variables(ctl);
 	int code = fill_in(ctl, &contexts, allowed);
+	if (code == 0)
+		code = conflicts_check(ctl, &contexts);
 	if (code == 0) {
-		conflicts_warn(ctl, &contexts);
 		warn_of_pattern(ctl);
 		code = choose_output(ctl);
 	}

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* shell: lines that are commands, from a terminal or a file. */
+#include <errno.h>
 #include <unistd.h>
 
 #include "cli/commands.h"
@@ -18,7 +19,8 @@ struct shell {
 	struct editor *editor; /* NULL: not from a terminal */
 	char *line;            /* of getline */
 	size_t room;
-	int code; /* of the last line */
+	bool has_zero_byte; /* the last line */
+	int code;           /* of the last line */
 };
 
 static void complete(void *arg, struct completions *ret, int count, char **words)
@@ -53,6 +55,7 @@ static const char *next_line(struct shell *s)
 	ssize_t size = getline(&s->line, &s->room, stdin);
 	if (size < 0)
 		return NULL;
+	s->has_zero_byte = strlen(s->line) < (size_t)size;
 	s->line[strcspn(s->line, "\n")] = '\0';
 	return s->line;
 }
@@ -89,7 +92,9 @@ static bool take_line(struct shell *s, const char *line)
 	bool good = words_split(&words, line, &why);
 	if (s->editor && words.count > 0)
 		editor_remember(s->editor, line, /* keep= */ *line != ' ');
-	if (!good)
+	if (s->has_zero_byte)
+		s->code = ctl_usage(s->ctl, "the line has a zero byte; store such a value with --file");
+	else if (!good)
 		s->code = ctl_usage(s->ctl, "%s", buf_cstr(&why));
 	else if (words.count == 1 && (strcmp(words.list[0], "exit") == 0 || strcmp(words.list[0], "quit") == 0))
 		return false;
@@ -98,23 +103,40 @@ static bool take_line(struct shell *s, const char *line)
 	return true;
 }
 
+/** The later lines of a script count on the earlier ones. But a key that is missing is an answer, and nothing was left undone. */
+static bool stops(const struct shell *s, bool is_script)
+{
+	if (s->code == 0 || s->ctl->args.keep_going)
+		return false;
+	return s->ctl->args.stop_on_error || (is_script && s->code != status_exit_code(KV_NOT_FOUND));
+}
+
 int cmd_shell(struct ctl *ctl)
 {
 	if (ctl->shared)
 		return ctl_usage(ctl, "you are already in the shell");
+	if (ctl->args.stop_on_error && ctl->args.keep_going)
+		return ctl_usage(ctl, "--stop-on-error and --keep-going exclude each other");
 	struct shell s = {.ctl = ctl};
+	bool is_script = !isatty(STDIN_FILENO);
+	int worst = 0;
 	run_inherit(&s.base, &ctl->args);
 	begin_line();
-	if (isatty(STDIN_FILENO) && output_is_terminal()) {
+	if (!is_script && output_is_terminal()) {
 		s.editor = editor_new(complete, &s);
 		fprintf(stderr, "kvctl %s; type help to list the commands, or exit to quit\n", KVD_VERSION);
 	}
 	const char *line;
 	for (unsigned long number = 1; (line = next_line(&s)) && take_line(&s, line); number++) {
-		if (s.code != 0 && ctl->args.stop_on_error) {
+		worst = ctl_worse(worst, s.code);
+		if (stops(&s, is_script)) {
 			ctl_say(ctl, "stopped at line %lu, which failed with exit code %d", number, s.code);
 			break;
 		}
+	}
+	if (is_script && ferror(stdin)) {
+		ctl_say(ctl, "cannot read the rest of the script: %s", strerror(errno));
+		worst = ctl_worse(worst, 1);
 	}
 	if (s.editor) {
 		if (!line)
@@ -123,5 +145,5 @@ int cmd_shell(struct ctl *ctl)
 	}
 	ctl_shared_release(&s.shared);
 	free(s.line);
-	return s.code;
+	return is_script ? worst : s.code;
 }

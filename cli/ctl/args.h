@@ -4,7 +4,8 @@
  *
  * A value comes from the flag, else from the environment (KVCTL_<FLAG>, where the table allows it), else from the context
  * (cli/ctl/context.h), else it is the default.
- * Flags that are part of one request, such as --ttl, have no variable: a forgotten one would change what is written.
+ * Flags that are part of one request, such as --ttl, have no variable: a forgotten one would change what is written. A command
+ * refuses to run while such a variable is set (cli/ctl/conflicts.h).
  */
 #ifndef KV_CLI_ARGS_H
 #define KV_CLI_ARGS_H

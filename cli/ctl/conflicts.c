@@ -18,25 +18,50 @@ static void append_source(const struct args *args, enum flag flag, struct buf *o
 	}
 }
 
-static void warn_of_repetition(const struct ctl *ctl, enum flag flag)
+/** True if the variable of FLAG is that of another flag with its name, as KVCTL_ACKS is for requests and not for a bucket's policy. */
+static bool has_namesake_with_variable(enum flag flag)
 {
-	const char *earlier = ctl->args.replaced[flag], *name = flag_info(flag)->name;
-	if (earlier)
-		ctl_say(ctl, "warning: --%s %s overrides --%s %s; give only one", name, ctl->args.texts[flag], name,
-			earlier);
+	for (enum flag other = 0; other < FLAG_COUNT; other++) {
+		if (flag_info(other)->environment && strcmp(flag_info(other)->name, flag_info(flag)->name) == 0)
+			return true;
+	}
+	return false;
 }
 
-/** As from a shell variable that is not set. It also turns off KVCTL_CONTEXT and the current context. */
-static void warn_of_empty_context(const struct ctl *ctl)
+/** Most flags have no variable. Without the flag, KVCTL_PREFIX would leave all keys selected, and KVCTL_DRY_RUN would change them. */
+static int check_variable(const struct ctl *ctl, enum flag flag)
 {
-	CLEANUP(buf_release) struct buf source = BUF_INIT;
-	if (args_given(&ctl->args, FLAG_ENDPOINTS))
-		append_source(&ctl->args, FLAG_ENDPOINTS, &source);
-	else
-		buf_printf(&source, "the default endpoint %s", ctl->args.endpoints);
-	ctl_say(ctl,
-		"warning: --context is empty, so no context is used, and %s decides the cluster; name a context, or \"%s\" for none",
-		buf_cstr(&source), CONTEXT_DEFAULT);
+	if (flag_info(flag)->environment || args_typed(&ctl->args, flag))
+		return 0;
+
+	/* A restore without --bucket restores every bucket, which whoever has set KVCTL_BUCKET may not expect. */
+	if (has_namesake_with_variable(flag) && flag != FLAG_SOURCE_BUCKET)
+		return 0;
+
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	flag_variable(flag, &name);
+	const char *text = getenv(buf_cstr(&name));
+	if (!text || !*text)
+		return 0;
+	return ctl_usage(ctl,
+			 "%s is set, but this command takes --%s only as a flag; pass that, or unset the variable",
+			 buf_cstr(&name), flag_info(flag)->name);
+}
+
+static int check_repetition(const struct ctl *ctl, enum flag flag)
+{
+	const char *earlier = ctl->args.replaced[flag], *name = flag_info(flag)->name;
+	if (!earlier)
+		return 0;
+
+	/* It reads like a list, and all but the last bucket would be left out. */
+	if (flag == FLAG_BUCKET || flag == FLAG_GRANT_BUCKET || flag == FLAG_SOURCE_BUCKET)
+		return ctl_usage(ctl, "--bucket is given as %s and as %s; run one command for each bucket", earlier,
+				 ctl->args.texts[flag]);
+
+	ctl_say(ctl, "warning: --%s %s overrides --%s %s; give only one", name, ctl->args.texts[flag], name,
+		earlier);
+	return 0;
 }
 
 /** True if each address of the list PART is in the list WHOLE. */
@@ -73,37 +98,58 @@ static bool is_surprise(const struct args *args, enum flag flag, const char *sav
 	return flag == FLAG_ENDPOINTS || args->context;
 }
 
-static void warn_of_override(const struct ctl *ctl, struct context *context, enum flag flag)
+static int check_override(const struct ctl *ctl, struct context *context, enum flag flag)
 {
 	const struct args *args = &ctl->args;
 	const char *saved = *context_text(context, flag);
 	if (!is_surprise(args, flag, saved))
-		return;
+		return 0;
 
 	CLEANUP(buf_release) struct buf source = BUF_INIT;
 	append_source(args, flag, &source);
+
+	/* Of two variables, either may be the one that was exported long ago. */
+	bool are_variables = args->origins[flag] == ARGS_VARIABLE && args->origins[FLAG_CONTEXT] == ARGS_VARIABLE;
+	if (are_variables && (flag == FLAG_ENDPOINTS || flag == FLAG_BUCKET))
+		return ctl_usage(
+			ctl, "%s contradicts KVCTL_CONTEXT=%s, which has %s %s; unset one, or choose with a flag",
+			buf_cstr(&source), context->name, flag_info(flag)->name, saved);
+
 	ctl_say(ctl, "warning: %s overrides the context \"%s\", which has %s %s; %s", buf_cstr(&source),
 		context->name, flag_info(flag)->name, saved,
 		args->origins[flag] == ARGS_VARIABLE ? "unset the variable, or choose with --context"
 						     : "give only one");
+	return 0;
 }
 
-void conflicts_warn(const struct ctl *ctl, const struct contexts *contexts)
+static int check_destination(const struct ctl *ctl, const struct contexts *contexts)
 {
 	const struct args *args = &ctl->args;
-	if (!flags_have(ctl->command->flags, FLAG_CONTEXT))
-		return;
+
+	/* As from a shell variable that is not set. The command would go to whatever cluster is the default. */
+	if (args->context && !*args->context)
+		return ctl_usage(ctl, "--context is empty; name a context, or \"%s\" for none", CONTEXT_DEFAULT);
 
 	const char *name = args->context ? args->context : contexts->current;
-	if (args->context && !*args->context)
-		warn_of_empty_context(ctl);
-
 	struct context *context = name ? contexts_find(contexts, name) : NULL;
-	for (const enum flag *flag = DECISIVE_FLAGS; *flag != FLAG_COUNT; flag++) {
+	int code = 0;
+	for (const enum flag *flag = DECISIVE_FLAGS; code == 0 && *flag != FLAG_COUNT; flag++) {
 		if (!flags_have(ctl->command->flags, *flag))
 			continue;
-		warn_of_repetition(ctl, *flag);
-		if (context && flags_have(CONTEXT_FLAGS, *flag))
-			warn_of_override(ctl, context, *flag);
+		code = check_repetition(ctl, *flag);
+		if (code == 0 && context && flags_have(CONTEXT_FLAGS, *flag))
+			code = check_override(ctl, context, *flag);
 	}
+	return code;
+}
+
+int conflicts_check(const struct ctl *ctl, const struct contexts *contexts)
+{
+	int code = 0;
+	for (const enum flag *flag = ctl->command->flags; code == 0 && *flag != FLAG_COUNT; flag++)
+		code = check_variable(ctl, *flag);
+
+	if (code == 0 && flags_have(ctl->command->flags, FLAG_CONTEXT))
+		code = check_destination(ctl, contexts);
+	return code;
 }

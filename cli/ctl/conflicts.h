@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Warnings of settings that contradict each other. The precedence (cli/ctl/args.h) decides among them, and scripts rely on it. But
- * whoever has set the one that lost believes that it counts, and may be writing to the wrong cluster.
+ * Settings that contradict each other, or that would have no effect. Whoever has set the one that loses believes that it counts, and may be
+ * deleting in the wrong cluster or bucket. So a command does not run if it cannot know what was meant. Where the precedence (cli/ctl/args.h)
+ * is a deliberate way to override a setting, it only warns.
  */
 #ifndef KV_CLI_CTL_CONFLICTS_H
 #define KV_CLI_CTL_CONFLICTS_H
@@ -9,7 +10,7 @@
 #include "cli/ctl/context.h"
 #include "cli/ctl/ctl.h"
 
-/** After the flags of CTL were filled in from the environment and from CONTEXTS. Only writes to standard error. */
-void conflicts_warn(const struct ctl *ctl, const struct contexts *contexts);
+/** After the flags of CTL were filled in from the environment and from CONTEXTS. Returns the exit code, and has reported its error. */
+MUST_USE int conflicts_check(const struct ctl *ctl, const struct contexts *contexts);
 
 #endif

@@ -52,7 +52,7 @@
 	\
 	/* Buckets and passwords */ \
 	PART(BUCKET, bucket, (&args->bucket, &args->bucket_name), "bucket", \
-	     "name or number of the bucket (default 0)", .value = "BUCKET") \
+	     "name or number of the bucket (default 0)", .value = "BUCKET", .environment = true) \
 	FLAG(GRANT_BUCKET, text, grant_bucket, "bucket", "name or number of the bucket, or '*' for all buckets", \
 	     .value = "BUCKET") \
 	FLAG(SOURCE_BUCKET, bucket_text, source_bucket, "bucket", "restore only this bucket, by name or number", \
@@ -97,7 +97,8 @@
 	FLAG(FILE, text, file, "file", "read the value from a file", .value = "PATH") \
 	FLAG(VALUE, text, value, "value", "the value exactly as given, even if it is - or looks like a flag", \
 	     .value = "VALUE") \
-	FLAG(STOP_ON_ERROR, switch, stop_on_error, "stop-on-error", "stop at the first line that fails") \
+	FLAG(STOP_ON_ERROR, switch, stop_on_error, "stop-on-error", "stop at any line that fails, even for a missing key") \
+	FLAG(KEEP_GOING, switch, keep_going, "keep-going", "run all lines of a script, even after one has failed") \
 	\
 	/* Scans and watches */ \
 	FLAG(LIMIT, count, limit, "limit", "maximum number of entries", .value = "N") \

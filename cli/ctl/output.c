@@ -167,6 +167,7 @@ static void print_table(const struct output *out)
 	struct libscols_table *table = scols_new_table();
 	KV_ASSERT(table != NULL);
 	scols_table_enable_nowrap(table, out->no_wrap);
+	scols_table_enable_noheadings(table, out->has_begun);
 	for (size_t i = 0; i < out->column_count; i++)
 		scols_table_new_column(table, out->columns[i].title, 0, column_flags(&out->columns[i]));
 	size_t index;
@@ -210,6 +211,15 @@ void output_add(struct output *out, json_t *row)
 		break;
 	}
 	json_decref(row);
+}
+
+void output_end_part(struct output *out)
+{
+	if (out->format != OUTPUT_TABLE)
+		return;
+	print_table(out);
+	out->has_begun = true;
+	json_array_clear(out->rows);
 }
 
 void output_end(struct output *out)

@@ -26,8 +26,9 @@ struct output {
 	enum output_format format;
 	const struct output_column *columns; /* borrowed */
 	size_t column_count;
-	bool no_wrap; /* may be set after output_begin: on a terminal, columns that do not fit are left out */
-	json_t *rows; /* private: kept for table and JSON */
+	bool no_wrap;   /* may be set after output_begin: on a terminal, columns that do not fit are left out */
+	json_t *rows;   /* private: kept for table and JSON */
+	bool has_begun; /* private: the table's header is written */
 };
 
 /** Rows of a list: table with a header, a JSON array, a line each. */
@@ -36,6 +37,9 @@ void output_begin(struct output *out, enum output_format format, const struct ou
 
 /** Takes ROW over. */
 void output_add(struct output *out, json_t *row);
+
+/** Writes the rows of a table so far, so that a long one takes little memory. Each part has column widths of its own. */
+void output_end_part(struct output *out);
 
 /** Writes what was kept, and releases it. */
 void output_end(struct output *out);

@@ -174,6 +174,9 @@ int cmd_del_prefix(struct ctl *ctl)
 		return code;
 	ctl_say(ctl, "%llu key%s with the prefix \"%.200s\"", (unsigned long long)p.matched, text_plural(p.matched),
 		ctl->args.prefix);
+	if (p.matched == 0 && strchr(ctl->args.prefix, '*'))
+		return status_exit_code(
+			KV_NOT_FOUND); /* it is likely meant as a pattern, whose keys are all still there */
 	if (p.matched > 0 && !ctl->args.yes && !is_confirmed(ctl))
 		return status_exit_code(KV_REFUSED);
 	interrupt_defer();

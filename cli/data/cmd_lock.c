@@ -170,8 +170,9 @@ static int hold(struct ctl *ctl, const char *value, int first)
 	if (h.ttl_ms < KV_LEASE_TTL_MS_MIN)
 		return ctl_usage(ctl, "--ttl must be at least 2s, to leave time for renewal and for clock skew");
 	if (ctl->args.before_last_flag > first)
-		ctl_say(ctl,
-			"warning: the flags after %s are taken as kvctl's own; put -- before the command to pass them on",
+		return ctl_usage(
+			ctl,
+			"the flags after %s may be its own or kvctl's; put kvctl's first, and -- before the command",
 			ctl->operands[first]);
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();

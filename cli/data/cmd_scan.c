@@ -50,7 +50,8 @@ static void begin_scan_output(const struct ctl *ctl, struct output *out)
 /** KV_OK: it stopped at the limit. */
 static enum kv_status list_entries(const struct ctl *ctl, struct kv_scan *scan, struct kv_error *err)
 {
-	uint64_t limit = ctl->args.output == OUTPUT_TABLE ? TABLE_ROWS : UINT64_MAX;
+	/* A person sees that there is more. A program that reads the table would take a part for the whole. */
+	uint64_t limit = ctl->args.output == OUTPUT_TABLE && output_is_terminal() ? TABLE_ROWS : UINT64_MAX;
 	enum kv_status status = KV_OK;
 	struct output out;
 	limit = ctl->args.limit ? ctl->args.limit : limit;
@@ -58,8 +59,11 @@ static enum kv_status list_entries(const struct ctl *ctl, struct kv_scan *scan, 
 	for (uint64_t count = 0; status == KV_OK && count < limit; count++) {
 		struct kv_entry entry;
 		status = kv_scan_next(scan, &entry, err);
-		if (status == KV_OK)
-			output_add(&out, entry_row(ctl, &entry, kv_scan_type(scan)));
+		if (status != KV_OK)
+			break;
+		if (count > 0 && count % TABLE_ROWS == 0)
+			output_end_part(&out);
+		output_add(&out, entry_row(ctl, &entry, kv_scan_type(scan)));
 	}
 	output_end(&out);
 	return status;

@@ -192,7 +192,8 @@ int cmd_client_ls(struct ctl *ctl)
 	}
 	struct client_entry *entries = (void *)list.data;
 	size_t count = list.size / sizeof *entries;
-	size_t limit = ctl->args.limit ? ctl->args.limit : ctl->args.output == OUTPUT_TABLE ? TABLE_ROWS : count;
+	size_t limit = ctl->args.output == OUTPUT_TABLE && output_is_terminal() ? TABLE_ROWS : count;
+	limit = ctl->args.limit ? ctl->args.limit : limit;
 	if (count > 0)
 		qsort(entries, count, sizeof *entries, compare_load);
 	struct output out;

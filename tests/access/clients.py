@@ -119,7 +119,7 @@ def thousands_of_silent_connections_are_listed_once_each(c):
         places = sorted(place(stack.enter_context(socket.create_connection(addresses(c)[1]))) for _ in range(2100))
         wait_for('all', lambda: places == sorted(
             row['address'] for row in c.json('client', 'ls', '--node', 'n2') if row['port'] == 'redis'))
-        contains(c.run('client', 'ls')[2], 'showing 50 of 21')
+        claim(len(c.must('client', 'ls').splitlines()), '>', len(places))
         claim(killed(c, '127.0.0.1', '--node', 'n2')[0], '>=', len(places))
 
 

@@ -33,10 +33,12 @@ def settings_that_conflict_are_both_named(c):
         equal(c.run('ctx', 'add', *context, XDG_CONFIG_HOME=c.path('conflicts'))[0], 0)
 
     overridden = f'{here} overrides the context "staging", which has endpoints {elsewhere}'
-    contains(talk(KVCTL_CONTEXT='staging'), f'KVCTL_ENDPOINTS={overridden}')
+    contains(refusal(c, 'put', 'k', 'v', XDG_CONFIG_HOME=c.path('conflicts'), KVCTL_CONTEXT='staging'),
+             f'KVCTL_ENDPOINTS={here} contradicts KVCTL_CONTEXT=staging')
     contains(talk(), f'KVCTL_ENDPOINTS={overridden}')  # the first context is the current one
     contains(talk('--context', 'staging', '-e', here), f'--endpoints {overridden}')
-    contains(talk('--context', ''), f'--context is empty, so no context is used, and KVCTL_ENDPOINTS={here}')
+    contains(refusal(c, 'put', 'k', 'v', '--context', ''), '--context is empty')
+    contains(refusal(c, 'export', '--bucket', '1', '--bucket', '2'), 'one command for each bucket')
     contains(talk(KVCTL_CONTEXT='same', KVCTL_CONSISTENCY='eventual'),
              'KVCTL_CONSISTENCY=eventual overrides the context "same"')
     contains(talk('-e', elsewhere, '-e', here), f'--endpoints {here} overrides --endpoints {elsewhere}')
@@ -66,8 +68,8 @@ def a_command_takes_as_many_keys_as_xargs_passes(c):
 def a_pattern_in_place_of_a_prefix_gets_a_warning(c):
     c.must('role', 'add', 'starry')
     grant = 'starry', 'read', '--bucket', '0', '--prefix'
-    for words in ('role', 'grant', *grant), ('scan',), ('del', '--yes', '--prefix'):
-        contains(refusal(c, *words, 'user:*', code=0), 'did you mean the prefix "user:"?')
+    for code, *words in (0, 'role', 'grant', *grant), (0, 'scan'), (3, 'del', '--yes', '--prefix'):
+        contains(refusal(c, *words, 'user:*', code=code), 'did you mean the prefix "user:"?')
     equal(refusal(c, 'role', 'revoke', *grant, 'user:*', code=0), '')
     equal(refusal(c, 'role', 'grant', *grant, 'user:', code=0), '')
 
@@ -119,8 +121,8 @@ def any_text_can_be_a_value(c):
     contains(refusal(c, 'put', 'k', 'a', '--value', 'b'), 'given twice')
 
 
-def a_lock_warns_of_flags_that_it_takes_from_its_command(c):
-    contains(c.run('lock', 'l', 'true', '-o', 'json')[2], 'put -- before the command')
+def a_lock_takes_no_flags_from_its_command(c):
+    contains(refusal(c, 'lock', 'l', 'true', '-o', 'json'), '-- before the command')
     equal(c.run('lock', 'l', '-o', 'json', 'echo', 'a'), (0, b'a\n', ''))
     equal(c.run('lock', 'l', '--', 'echo', '-o', 'json'), (0, b'-o json\n', ''))
 
@@ -129,7 +131,16 @@ def a_shell_stops_at_a_failed_line_if_asked_to(c):
     script = b'# first\nget absent\nput after 1\n'
     contains(refusal(c, 'shell', '--stop-on-error', code=3, stdin=script), 'stopped at line 2')
     equal(c.run('get', 'after')[0], 3)
-    c.must('shell', stdin=script)
+    equal((c.run('shell', stdin=script)[0], c.must('get', 'after')), (3, b'1'))
+
+
+def a_script_stops_at_a_failed_write(c):
+    c.must('put', 'original', '1')
+    for line, code in (b'put copy 1 --bucket missing', 2), (b'put original 2 --if-absent', 4), (b'put copy a\0b', 2):
+        script = line + b'\ndel original\n'
+        contains(refusal(c, 'shell', code=code, stdin=script), 'stopped at line 1')
+        equal(c.must('get', 'original'), b'1')
+    equal((c.run('shell', '--keep-going', stdin=script)[0], c.run('get', 'original')[0]), (2, 3))
 
 
 def a_receipt_has_the_request_id(c):
@@ -138,9 +149,24 @@ def a_receipt_has_the_request_id(c):
     contains(c.json('put', 'r', '1', '--receipt')['id'], ':r')
 
 
-def a_variable_without_effect_is_reported(c):
-    contains(c.run('put', 'k', 'v', KVCTL_BUCKET='7')[2], 'KVCTL_BUCKET has no effect')
-    equal(c.run('put', 'k', 'v', '--bucket', '7', KVCTL_BUCKET='7')[2], '')
+def a_variable_counts_or_stops_the_command(c):
+    for bucket in '0', '7':
+        c.must('put', 'user/1', bucket, '--bucket', bucket)
+    equal(c.run('get', 'user/1', '--bucket', '0', KVCTL_BUCKET='7'), (0, b'0', ''))
+    equal(c.run('del', '--prefix', 'user/', '--yes', KVCTL_BUCKET='7')[:2], (0, b'1\n'))
+    equal([c.run('get', 'user/1', '--bucket', bucket)[0] for bucket in ('0', '7')], [0, 3])
+
+    for name, *words in (('KVCTL_TTL', 'put', 'user/1', 'v'), ('KVCTL_PREFIX', 'ledger', 'dismiss', '--yes'),
+                         ('KVCTL_DRY_RUN', 'load', '-'), ('KVCTL_BUCKET', 'backup', 'restore', c.base)):
+        contains(refusal(c, *words, **{name: '1'}), f'{name} is set')
+    equal(c.must('get', 'user/1'), b'0')
+    equal(c.run('bucket', 'create', 'unswayed', KVCTL_CONSISTENCY='strong')[0], 0)
+
+
+def a_table_in_a_pipe_has_all_rows(c):
+    keys = [f'piped/{i:04}' for i in range(2001)]
+    c.must('mput', *[word for key in keys for word in (key, 'v')], '--bucket', '72')
+    equal([line.split()[0] for line in c.must('scan', '--bucket', '72').decode().splitlines()], ['KEY', *keys])
 
 
 def scan_and_watch_take_a_prefix_as_a_flag(c):
@@ -222,9 +248,10 @@ TESTS = [a_large_number_has_its_digits_in_a_string, a_token_survives_a_program_t
          the_bucket_may_come_before_the_command, a_command_takes_as_many_keys_as_xargs_passes,
          a_pattern_in_place_of_a_prefix_gets_a_warning,
          settings_that_conflict_are_both_named,
-         any_text_can_be_a_value, a_lock_warns_of_flags_that_it_takes_from_its_command,
+         any_text_can_be_a_value, a_lock_takes_no_flags_from_its_command,
          a_shell_stops_at_a_failed_line_if_asked_to, a_receipt_has_the_request_id,
-         a_variable_without_effect_is_reported, scan_and_watch_take_a_prefix_as_a_flag,
+         a_script_stops_at_a_failed_write, a_table_in_a_pipe_has_all_rows,
+         a_variable_counts_or_stops_the_command, scan_and_watch_take_a_prefix_as_a_flag,
          the_wrong_port_is_named_as_a_cause, a_table_shows_zero_bytes, the_columns_of_a_table_can_be_chosen,
          rows_that_share_a_key_are_counted,
          comments_can_be_skipped, an_id_is_enough_to_find_its_write, a_context_names_its_cluster]

@@ -102,13 +102,13 @@ def a_context_holds_from_the_next_line_on(ctl):
 
 def lines_of_a_file_run_like_a_script(ctl):
     script = b'put shell/b 1 -c strong\n\n# nothing\nincr shell/b 4; echo\nincr shell/b 4\nget shell/none\nget shell/b -c strong\n'
-    code, out, talk = ctl.run('shell', stdin=script)
-    equal((code, out.splitlines()[1:]), (0, [b'5', b'5']))
+    code, out, talk = ctl.run('shell', '--keep-going', stdin=script)
+    equal((code, out.splitlines()[1:]), (2, [b'5', b'5']))
     contains(talk, 'unexpected argument "echo"')
     contains(talk, 'NOT_FOUND')
     equal(ctl.run('shell', '-c', 'strong', stdin=b'get shell/b\nget shell/none\n')[:2], (3, b'5'))
-    code, out, talk = ctl.run('shell', '-c', 'strong', stdin=b'put shell/c -\nget shell/b\n')
-    equal((code, out), (0, b'5'))
+    code, out, talk = ctl.run('shell', '-c', 'strong', '--keep-going', stdin=b'put shell/c -\nget shell/b\n')
+    equal((code, out), (2, b'5'))
     contains(talk, 'give a file name instead of -')
 
 
