@@ -402,7 +402,7 @@ static void take_catalog(struct node_core *core)
 	feed_set_catalog(core);
 	archive_reports_tick(core); /* the first archiver asks as soon as its lock is in force */
 	if (core->catalog->dropped_count > 0) {
-		ledger_end_dropped(core);
+		ledger_end_orphans(core);
 		losers_end_dropped(core);
 	}
 }

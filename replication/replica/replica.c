@@ -101,7 +101,8 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	core->hooks.stored(core, &change);
 	if (core->hooks.stored_key)
 		core->hooks.stored_key(core, slot->bucket, slot_key(slot), &stored);
-	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, puts, count));
+	bool is_delayed = req->opcode == OP_PUSH && ledger_is_delayed(&req->replica);
+	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, is_delayed, puts, count));
 	return true;
 }
 
@@ -439,7 +440,7 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 		return;
 	}
 	if (req->opcode == OP_PUSH && m.answer.answer == ANSWER_OLD)
-		ledger_pushed_late(core, slot, &req->replica);
+		ledger_push_refused(core, slot, &req->replica);
 	trim_value(&req->replica, &m.answer);
 	m.answer.offer_missed = req->replica.offer.missed;
 	core->stats.replica_rejects += m.answer.answer == ANSWER_REJECT;

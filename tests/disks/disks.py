@@ -18,7 +18,7 @@ from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.disks import MIB, NODES, PATIENCE, data, export, load, make_rows, own_mounts, probes, store_files
 from helpers.resp import get
 
-STRONG = ('-c', 'strong')  # an eventual value that is deleted within a second stays in the conflict ledger
+STRONG = ('-c', 'strong')
 
 
 def delete(ctl, keys):

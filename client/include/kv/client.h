@@ -887,7 +887,8 @@ void kv_scan_close(struct kv_scan *scan);
 /* ---- The conflict ledger ------------------------------------------------------------------------------------- */
 /*
  * Concurrent eventual writes are resolved by last-write-wins. The replicas that saw a value lose keep it in a
- * conflict ledger, which is limited in size and age. To restore a value, write it again.
+ * conflict ledger, which is limited in size and age. To restore a value, write it again. Deleting a key removes its
+ * entries, except those for which kv_ledger_is_loser holds.
  */
 
 /** An iterator over the ledgers of all nodes, partition by partition. Only one thread may use it at a time. */

@@ -86,10 +86,11 @@ static void the_same_content_is_no_conflict(void **state)
 	assert_int_equal(ledger_judge_overwrite(&c, &d), 0);
 }
 
-static void a_delete_may_lose_and_win(void **state)
+static void a_delete_may_lose_but_keeps_no_value(void **state)
 {
 	struct record a = value_of(1, 0, ""), d = deleted_by(2, 1), b = value_of(3, 2, "");
-	assert_int_equal(ledger_judge_overwrite(&a, &d), LEDGER_OVERWRITTEN);
+	assert_int_equal(ledger_judge_overwrite(&a, &d), 0);
+	assert_int_equal(ledger_judge_late(&a, &d, at(2).hlc), 0);
 	assert_int_equal(ledger_judge_overwrite(&d, &b), LEDGER_OVERWRITTEN);
 }
 
@@ -262,7 +263,7 @@ int main(void)
 		cmocka_unit_test(a_strong_value_is_not_for_the_ledger),
 		cmocka_unit_test(an_absent_record_loses_nothing),
 		cmocka_unit_test(the_same_content_is_no_conflict),
-		cmocka_unit_test(a_delete_may_lose_and_win),
+		cmocka_unit_test(a_delete_may_lose_but_keeps_no_value),
 		cmocka_unit_test(the_same_value_under_a_new_version_is_no_conflict),
 		cmocka_unit_test(an_expired_value_is_not_lost),
 		cmocka_unit_test(what_an_update_was_computed_from_is_not_lost),

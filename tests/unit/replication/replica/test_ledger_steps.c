@@ -312,6 +312,111 @@ static void a_damaged_entry_stops_the_node(void **state)
 	bench_free(b);
 }
 
+/* ---- deletes ---- */
+
+static struct record deletion(uint64_t ms)
+{
+	return (struct record){.ver = bench_version(ms),
+			       .org = bench_version(ms),
+			       .tombstone = true,
+			       .rid = {.client = 9, .seq = ms}};
+}
+
+/** The keys "k" and "kk" each have an entry. */
+static struct bench *bench_with_secret(void)
+{
+	struct bench *b = bench_new();
+	bench_push(b, "k", 1, 0, "secret");
+	bench_push(b, "k", 2, 10, "second");
+	bench_push(b, "kk", 1, 0, "other");
+	bench_push(b, "kk", 2, 10, "second");
+	assert_int_equal(bench_rows(b), 2);
+	return b;
+}
+
+static void assert_erased(struct bench *b)
+{
+	bench_assert_only(b, "kk", "other", 0, 10, LEDGER_OVERWRITTEN);
+	assert_int_equal(bench_rows(b), 1);
+	assert_int_equal(bench_stats(b).ledger_entries, 1);
+	bench_free(b);
+}
+
+static void a_delete_removes_the_entries_of_its_key_however_it_comes(void **state)
+{
+	enum { EVENTUAL, STRONG, HINTED, REPAIRED, WAYS };
+	for (int way = 0; way < WAYS; way++) {
+		struct bench *b = bench_with_secret();
+		struct record rec = deletion(20);
+		rec.strong = way == STRONG;
+		struct msg m = bench_write(b, way == STRONG ? OP_ACCEPT : OP_PUSH, "k", &rec);
+		m.replica.hinted = way == HINTED;
+		if (way == REPAIRED)
+			m.replica.deadline_ms = 0;
+		bench_tell(b, &m);
+		bench_push(b, "k", 3, 5, "late");
+		assert_erased(b);
+	}
+}
+
+static void a_late_delete_removes_the_values_before_it(void **state)
+{
+	struct bench *b = bench_with_secret();
+	const struct record rec = deletion(5);
+	bench_push_record(b, "k", &rec);
+	assert_int_equal(bench_list(b, "k", 0), 1);
+	assert_true(b->seen[0].item.tombstone);
+	bench_free(b);
+}
+
+/* The hint of a delete brings the key's newest record, which this replica may have already. */
+static void a_replica_that_may_have_missed_a_delete_removes_the_entries(void **state)
+{
+	for (int has_it = 0; has_it < 2; has_it++) {
+		struct bench *b = bench_with_secret();
+		b->mono_us += 10 * USEC_PER_SEC;
+		bench_tick(b);
+		bench_settle(b); /* the clock's limit has come along */
+		const struct record rec = bench_value(3, 5000, slice_str("after the delete"));
+		if (has_it) {
+			bench_push_record(b, "k", &rec);
+			assert_int_equal(bench_rows(b), 2);
+		}
+		struct msg m = bench_write(b, OP_PUSH, "k", &rec);
+		m.replica.hinted = true;
+		bench_tell(b, &m);
+		assert_erased(b);
+	}
+}
+
+static void a_delete_before_all_are_loaded_removes_them_too(void **state)
+{
+	struct bench *b = bench_with_secret();
+	bench_end(b);
+	bench_begin(b);
+	b->hold_scans = true;
+	const struct record rec = deletion(20);
+	bench_push_record(b, "k", &rec);
+	assert_int_equal(b->answer, ANSWER_STORED);
+	assert_int_equal(bench_stats(b).ledger_entries, 0);
+	b->hold_scans = false;
+	bench_settle(b);
+	assert_erased(b);
+}
+
+static void the_expiry_of_the_winner_removes_nothing(void **state)
+{
+	struct bench *b = bench_with_secret();
+	struct record rec = deletion(20);
+	rec.org = version_of_expiry(bench_version(10));
+	rec.strong = true;
+	const struct msg m = bench_write(b, OP_ACCEPT, "k", &rec);
+	bench_tell(b, &m);
+	assert_int_equal(b->answer, ANSWER_ACK);
+	assert_int_equal(bench_rows(b), 2);
+	bench_free(b);
+}
+
 /* ---- any order ---- */
 
 enum { MODEL_KEYS = 4, MODEL_WRITES = 400 };
@@ -345,11 +450,21 @@ static struct record random_write(struct rng *rng, uint64_t number)
 	return rec;
 }
 
+/** If REC is a delete, the values before it go. */
+static void model_erase(struct model *m, uint32_t key, const struct record *rec)
+{
+	for (uint32_t i = m->lost_count; rec->tombstone && i-- > 0;) {
+		if (m->lost[i].key == key && version_less(m->lost[i].loser.org, rec->org))
+			m->lost[i] = m->lost[--m->lost_count];
+	}
+}
+
 static void model_write(struct model *m, uint32_t key, const struct record *rec)
 {
 	struct record *here = &m->keys[key];
 	bool newer = version_less(here->ver, rec->ver);
 	enum ledger_cause cause = newer ? ledger_judge_overwrite(here, rec) : ledger_judge_late(rec, here, 0);
+	model_erase(m, key, rec);
 	if (cause) {
 		m->lost[m->lost_count].key = key;
 		m->lost[m->lost_count].cause = cause;
@@ -410,7 +525,9 @@ static void model_run(uint64_t seed)
 		if (m.lost_count > 0 && rng_below(&rng, 4) == 0) { /* a lost one comes once more */
 			bench_settle(b); /* before all is loaded its entry would be made anew, as late */
 			uint32_t again = (uint32_t)rng_below(&rng, m.lost_count);
-			bench_push_record(b, model_key(m.lost[again].key), &m.lost[again].loser);
+			const struct record loser = m.lost[again].loser;
+			bench_push_record(b, model_key(m.lost[again].key), &loser);
+			model_erase(&m, m.lost[again].key, &loser);
 		}
 	}
 	bench_settle(b);
@@ -445,6 +562,11 @@ int main(void)
 		cmocka_unit_test(what_is_too_much_on_disk_is_dropped_at_start),
 		cmocka_unit_test(with_other_shards_each_takes_over_its_partitions),
 		cmocka_unit_test(a_damaged_entry_stops_the_node),
+		cmocka_unit_test(a_delete_removes_the_entries_of_its_key_however_it_comes),
+		cmocka_unit_test(a_late_delete_removes_the_values_before_it),
+		cmocka_unit_test(a_replica_that_may_have_missed_a_delete_removes_the_entries),
+		cmocka_unit_test(a_delete_before_all_are_loaded_removes_them_too),
+		cmocka_unit_test(the_expiry_of_the_winner_removes_nothing),
 		cmocka_unit_test(writes_in_any_order_with_restarts_keep_what_they_lose_once),
 	};
 	return test_run("ledger_steps", tests);
