@@ -66,9 +66,36 @@ struct derived_condition derived_condition_of(const struct held_write *w, const 
 					  .base = was_ahead ? version_floor(made) : w->base};
 }
 
+/** For a WRITE that has left the value alone. Reads, locks and landings store no result for a request. */
+static bool is_refusal_after(const struct lineage *write, struct version base)
+{
+	return version_less(base, write->ver) && !request_id_is_none(write->rid) && write->result != 0;
+}
+
+/** True if BASE is an attempt that FOUND lacks, and a client may have been told since that this attempt never takes effect. */
+static bool may_be_denied(struct version base, const struct record *found)
+{
+	if (version_is_of_request(base) || found->org.hlc >= base.hlc)
+		return false;
+
+	/* The lineage no longer says. */
+	if (version_less(base, found->lin_floor))
+		return true;
+
+	for (uint32_t i = 0; i < found->lin_count; i++) {
+		if (is_refusal_after(&found->lin[i], base))
+			return true;
+	}
+	return is_refusal_after(&(struct lineage){.ver = found->ver, .rid = found->rid, .result = found->result},
+				base);
+}
+
 bool derived_conflicts(const struct derived_condition *c, const struct record *rec, const struct record *found,
 		       hlc_t purged)
 {
+	if (c->has_base && !c->is_shared && may_be_denied(c->base, found))
+		return true;
+
 	bool is_later = version_less(found->org, rec->org);
 	if (c->is_shared && (rec->tombstone ? found->tombstone || is_later : !found->tombstone && is_later))
 		return false;

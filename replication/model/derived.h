@@ -65,7 +65,12 @@ struct derived_condition {
 /** The condition of W, which a node with LEAD holds. A write from a clock that was ahead has its corrected time as its base. */
 struct derived_condition derived_condition_of(const struct held_write *w, const struct held_lead *lead);
 
-/** True if REC loses to FOUND on condition C. A tombstone up to PURGED is as good as no record. */
+/**
+ * True if REC loses to FOUND on condition C. A tombstone up to PURGED is as good as no record.
+ *
+ * A write also loses if its base is an attempt that the quorum lacks, and the quorum has cancelled or refused a request since. That may
+ * have been the attempt's request, whose effect the landing would bring back.
+ */
 bool derived_conflicts(const struct derived_condition *c, const struct record *rec, const struct record *found,
 		       hlc_t purged);
 

@@ -6,10 +6,12 @@
  * That write lands, further updates and puts follow, and the increment is retried, in any order. The retry must not apply the
  * increment again if the landing has brought it to a quorum.
  *
+ * With -ask, OUTCOME may cancel the increment, and reads may store a value again. No landing may then bring the increment to a quorum.
+ *
  * Ballots follow each other, since kvmodel checks how they overlap. Each reads any quorum, and any replicas accept it. A record names one
  * ancestor, and a replica remembers the copies that it has accepted. With -forget, it may drop the oldest of them.
  *
- * usage: kvmodel_foreign [-max STATES] [-put] [-forget] [-mut NAME]
+ * usage: kvmodel_foreign [-max STATES] [-put] [-forget] [-ask] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
 #include <algorithm>
@@ -28,9 +30,11 @@ constexpr uint8_t ATTEMPT = 2;
 constexpr uint8_t LAST_VERSION = 6;
 
 struct Record {
-	uint8_t parent;  /* the ancestor that it names; 0 for a put */
-	uint8_t foreign; /* of a landing: its base, if the quorum lacked that */
-	bool counts;     /* the specification: its value rests on the first try */
+	uint8_t parent;       /* the ancestor that it names; 0 for a put */
+	uint8_t foreign;      /* of a landing: its base, if the quorum lacked that */
+	bool counts;          /* the specification: its value rests on the first try */
+	uint8_t origin = 0;   /* of a record that keeps an earlier value: the version that has made it */
+	bool cancels = false; /* OUTCOME has written it */
 };
 
 struct Replica {
@@ -46,13 +50,22 @@ struct State {
 	uint8_t base;   /* of the held write, or 0 */
 	bool has_landed;
 	bool has_counted; /* the specification: a quorum has accepted a value that rests on the first try */
+	bool is_denied;   /* and OUTCOME has said that the increment was not applied */
 };
 
 bool is_in(int set, int member) { return set >> member & 1; }
 
 class Model : public Explorer<State>
 {
-	void check(const State &) override {}
+	void check(const State &s) override
+	{
+		require(!(s.is_denied && s.has_counted), "a write that was not applied takes effect");
+	}
+
+	static uint8_t origin_of(const State &s, uint8_t version)
+	{
+		return s.records[version].origin ? s.records[version].origin : version;
+	}
 
 	static uint8_t newest_of(const State &s, int quorum)
 	{
@@ -71,7 +84,9 @@ class Model : public Explorer<State>
 			State next = s;
 			const uint8_t version = ++next.newest;
 			next.records[version] = record;
-			next.has_counted |= record.counts && __builtin_popcount(accepting) > REPLICAS / 2;
+			const bool is_quorum = __builtin_popcount(accepting) > REPLICAS / 2;
+			next.has_counted |= record.counts && is_quorum;
+			next.is_denied |= record.cancels && is_quorum;
 
 			for (int i = 0; i < REPLICAS; i++) {
 				if (!is_in(accepting, i))
@@ -83,13 +98,30 @@ class Model : public Explorer<State>
 		}
 	}
 
+	/** True if a cancellation since the base is in the lineage of FOUND, or may have been cut off. */
+	bool may_be_denied(const State &s, uint8_t found) const
+	{
+		if (lineage_floor(s, found) > s.base && mutant != "nocut")
+			return true;
+
+		for (uint8_t version : {found, s.records[found].parent}) {
+			if (version > s.base && s.records[version].cancels && mutant != "nodenial")
+				return true;
+		}
+		return false;
+	}
+
 	/** A landing replaces nothing that is newer than its base. Its ancestor is what the quorum had, and not that base. */
 	void land(State s, uint8_t found)
 	{
-		if (found > s.base)
+		if (origin_of(s, found) > s.base)
 			return;
 
-		const bool is_foreign = found < s.base && mutant != "nonote";
+		const bool lacks_base = origin_of(s, found) < s.base;
+		if (lacks_base && may_be_denied(s, found))
+			return;
+
+		const bool is_foreign = lacks_base && mutant != "nonote";
 		s.has_landed = true;
 		propose(s, {found, is_foreign ? s.base : uint8_t{0}, s.records[s.base].counts});
 	}
@@ -184,9 +216,15 @@ class Model : public Explorer<State>
 	{
 		for (int quorum : QUORUMS) {
 			const uint8_t found = newest_of(s, quorum);
-			propose(s, {found, 0, s.records[found].counts});
+			/* Reads finish what updates would, and leave a landing possible. */
+			if (!has("-ask"))
+				propose(s, {found, 0, s.records[found].counts});
 			if (s.base && !s.has_landed)
 				land(s, found);
+			if (has("-ask"))
+				propose(s, {found, 0, s.records[found].counts, origin_of(s, found), false});
+			if (has("-ask") && finds_dead(s, quorum))
+				propose(s, {found, 0, s.records[found].counts, origin_of(s, found), true});
 		}
 		if (has("-put"))
 			propose(s, {0, 0, false});
@@ -223,6 +261,8 @@ int main(int argc, char **argv)
 		"nofloor",     /* only the lineage of the newest record shows that, and no replica's memory */
 		"nogap",       /* a replica rules out ancestors that it has never seen */
 		"noforgotten", /* or those of copies that it has dropped */
+		"nodenial",    /* a landing ignores that its base may have been cancelled */
+		"nocut",       /* or that the lineage no longer shows whether it was */
 	};
-	return Model().run(argc, argv, {"-put", "-forget"}, mutants);
+	return Model().run(argc, argv, {"-put", "-forget", "-ask"}, mutants);
 }

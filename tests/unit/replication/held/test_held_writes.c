@@ -852,6 +852,49 @@ static void a_write_that_lands_during_a_scan_is_listed(void **state)
 	cluster_free(c);
 }
 
+/* ---- Outcomes ---- */
+
+/** Only REPLICA accepts the increment of 7, and then holds a write that is derived from its 8. Returns the increment's request. */
+static struct msg_request hold_on_attempt(struct cluster *c)
+{
+	assert_int_equal(call(c, 0, OP_PUT, "k", "7", strong), KV_OK);
+	pass(c, USEC_PER_SEC);
+	struct msg_request add = request(c, (struct msg_txn){0});
+	add.delta = 1;
+	drop(c, REPLICA, 0, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, REPLICA, 1, OP_ACCEPT, FOR_REQUESTS);
+	ask(c, REPLICA, OP_ADD, "k", NULL, add);
+	cut_off(c, REPLICA);
+	pass(c, 2 * NOTICED_US);
+	assert_true(c->result.in_doubt);
+	assert_slice_equal(on_disk(c, REPLICA, "k").value, slice_str("8"));
+
+	struct msg_request derived = any(c);
+	derived.available = derived.may_hold = derived.has_expected = true;
+	derived.level = LEVEL_EVENTUAL;
+	derived.hold = HOLD_FIRST;
+	derived.expected = on_disk(c, REPLICA, "k").org;
+	derived.local = (struct msg_local){.derived = true, .read_value = true, .read_ms = 1};
+	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "9", derived), KV_OK);
+	assert_true(c->result.held);
+	return (struct msg_request){.level = LEVEL_STRONG, .rid = add.rid, .t0 = add.t0};
+}
+
+static void a_held_write_does_not_bring_back_a_write_that_was_not_applied(void **state)
+{
+	for (int asks = 0; asks < 2; asks++) {
+		struct cluster *c = cluster_with((struct bucket_policy){0});
+		const struct msg_request question = hold_on_attempt(c);
+		if (asks) {
+			assert_int_equal(call(c, 0, OP_OUTCOME, "k", NULL, question), KV_OK);
+			assert_int_equal(c->result.outcome, OUTCOME_NOT_APPLIED);
+		}
+		rejoin(c);
+		assert_int_equal(stats_of(c, REPLICA).held_losers, asks);
+		assert_ends_as(c, asks ? "7" : "9");
+	}
+}
+
 int main(int argc, char **argv)
 {
 	static const char *const mutants[] = {"heldnowait", "heldahead",  "heldflush",  "heldtwice",
@@ -880,6 +923,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_clock_that_is_corrected_during_a_restart_is_noticed),
 		cmocka_unit_test(a_jump_during_a_restart_leaves_a_confirmed_time_alone),
 		cmocka_unit_test(a_write_below_a_purge_is_dropped_and_reported),
+		cmocka_unit_test(a_held_write_does_not_bring_back_a_write_that_was_not_applied),
 		cmocka_unit_test(a_replica_keeps_the_purge_below_its_held_writes),
 		cmocka_unit_test(a_leaving_node_holds_no_more_and_hands_over_first),
 		cmocka_unit_test(limits_apply_when_a_write_is_held_and_not_when_it_lands),
