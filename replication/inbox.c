@@ -199,13 +199,24 @@ static bool raise_floors(struct node_core *core, hlc_t floor)
 	return true;
 }
 
+/** True if this core may have acknowledged a write that no quorum has, and to which no note leads. */
+static bool may_be_alone_with_write(struct node_core *core)
+{
+	/* This comes first, since it also asks for the comparison. */
+	if (!repair_check_past(core))
+		return true;
+
+	return waiting_write_exists(core, /* scope= */ NULL) || hints_owe_quorum(core) ||
+	       staleness_owes_quorum(core);
+}
+
 static void on_mark(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct msg *reply = core_msg(core, OP_MARK, m->id, /* reply= */ true);
 	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
 	pause_report(core, &reply->mark);
 	reply->mark.noted = raise_floors(core, m->mark.floor) ? journal_noted(core, FEED_ALL_BUCKETS) : 0;
-	reply->mark.held = waiting_write_exists(core, /* scope= */ NULL) || hints_owe_quorum(core);
+	reply->mark.held = may_be_alone_with_write(core);
 	reply->mark.core = core->config.shard;
 	reply->shard = m->mark.core;
 	core_send_shard(core, from, m->mark.core, reply);

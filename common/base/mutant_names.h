@@ -257,6 +257,7 @@
 	X(markadopt, "a ballot that makes a replica's own value stable leaves no note there")                      \
 	X(markheal, "a mark makes up for missing notes without raising promise floors")                            \
 	X(markrescue, "a mark does not name a node with a pending rescue")                                         \
+	X(markcrash, "a mark trusts a node that has crashed before it stored its hints")                           \
 	X(markhints, "a mark ignores the hints that a node has for a quorum")                                      \
 	X(markvoid, "a mark trusts a report from before it discarded a note of that node")                         \
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \

@@ -6,6 +6,7 @@
 #include "replication/op/op.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
 
 static uint64_t hash_of(const struct op *op) { return hash64_seeded(blob_slice(op->key), op->bucket) | 1; }
 
@@ -43,6 +44,19 @@ static usec_t owed_since_us(const struct node_core *core, node_id node)
 			since_us = MIN(since_us, op->started_us);
 	}
 	return since_us;
+}
+
+bool staleness_owes_quorum(struct node_core *core)
+{
+	for (const struct hmap_node *at = hmap_first(&core->ops); at; at = hmap_next(&core->ops, at)) {
+		const struct op *op = container_of(at, struct op, node);
+		if (!op->answered || !is_write(op) || op->holders == 0 || row_majority(&op->row, op->holders))
+			continue;
+
+		if (version_at_most(op->version, slots_floors(core->slots, op->partition)->promise))
+			return true;
+	}
+	return false;
 }
 
 /** The life before may have known that it was behind, from a replica that cannot say so again. */

@@ -86,6 +86,12 @@ void staleness_set_map(struct node_core *core, const struct cluster_map *before)
 /** For the answer to a heartbeat of PEER: a reading of this core's clock, as msg_heartbeat.stored_hlc; 0 if nothing is known. */
 hlc_t staleness_tell(struct node_core *core, node_id peer);
 
+/**
+ * True if a write from below its partition's promise floor was acknowledged here, and has neither a quorum nor its hints yet. An archive
+ * raises that floor where it has missed notes, so no note may lead to such a write.
+ */
+bool staleness_owes_quorum(struct node_core *core);
+
 /** FROM answered a heartbeat of ours. */
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/repair/repair.h"
 
+#include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
@@ -222,6 +223,39 @@ void repair_missed(struct node_core *core, const struct row *row)
 		if (row->nodes[i] != core->self)
 			peer_of(core, row->nodes[i])->missed = true;
 	}
+}
+
+/** Any of the others may be the only one that has a write, so a quorum is not enough. */
+static bool check_partition(struct node_core *core, uint16_t partition)
+{
+	const struct row row = cluster_map_row(core->map, partition);
+	if (row_position(&row, core->self) < 0)
+		return true;
+
+	bool is_compared = true;
+	for (uint32_t i = 0; i < row.count; i++) {
+		node_id node = row.nodes[i];
+		if (node == core->self || core->map->desc.nodes[node].state == NODE_REMOVED)
+			continue;
+
+		if (!find_known(core, partition, node)) {
+			peer_of(core, node)->missed = true;
+			is_compared = false;
+		}
+	}
+	return is_compared;
+}
+
+bool repair_check_past(struct node_core *core)
+{
+	if (core->config.incarnation == 1 || core->repair->has_checked_past || MUTANT(markcrash))
+		return true;
+
+	bool is_compared = true;
+	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += core->config.shard_count)
+		is_compared &= check_partition(core, (uint16_t)p);
+	core->repair->has_checked_past = is_compared;
+	return is_compared;
 }
 
 static void end_round(struct node_core *core, struct repair_peer *r, bool done)

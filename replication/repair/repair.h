@@ -24,6 +24,7 @@ struct repair {
 	struct repair_known *known;           /* ROW_MAX a partition; NULL before the first map */
 	uint32_t count;                       /* partitions */
 	uint32_t first;                       /* where the next tick begins */
+	bool has_checked_past;                /* repair_check_past has succeeded */
 };
 
 void repair_release(struct node_core *core);
@@ -35,6 +36,12 @@ void repair_tick(struct node_core *core);
  * them soon, but not while this node's disk is degraded, and again until all that differed was gone through.
  */
 void repair_missed(struct node_core *core, const struct row *row);
+
+/**
+ * True if every write that an earlier life of this node acknowledged has reached the other replicas. A crash loses the hints that were
+ * not yet stored, so only a comparison with each of them shows that. Asks for those that are missing. The core has a map.
+ */
+bool repair_check_past(struct node_core *core);
 
 /** The answer to TREE_ROOTS. */
 void repair_roots_told(struct node_core *core, node_id from, const struct msg *m);

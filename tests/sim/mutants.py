@@ -70,7 +70,7 @@ LAYOUTS = {'localone', 'eachmajority', 'localversion'}
 
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
-           'markbase', 'marksettle', 'markadopt', 'markheal', 'markrescue', 'markvoid', 'markhints'}
+           'markbase', 'marksettle', 'markadopt', 'markheal', 'markrescue', 'markvoid', 'markhints', 'markcrash'}
 
 # Rules that unit tests know: of the map's register test_map_register.c, of trees test_tree.c and test_exchange.c, and deadmixed, which no
 # simulated cluster was seen to break, test_core_strong.c.

@@ -291,6 +291,41 @@ static void tell_hinted(struct story *s)
 	story_pass(s, 1);
 }
 
+/* Node 0 crashes before it has stored a hint, so nothing on its disk says that the others lack the write. */
+static void tell_crashed(struct story *s)
+{
+	begin_archiving(s);
+	s->deadline_ms = ASK_MS;
+	story_lose(s, 0, STORY_ANYONE, OP_PUSH);
+	story_lose(s, STORY_ANYONE, STORY_ANYONE, OP_TREE_ROOTS);
+	story_call(s, 0, STORY_EVENTUAL(PUT, .acks = HISTORY_ACKS_ONE));
+	lone.origin = story_copy(s, 0).org;
+	archive.fences = true;
+
+	story_crash(s, 0);
+	story_until(s, s->sim->nodes[0].up && detector_is_reachable(story_core(s, ARCHIVE_NODE), 0));
+	story_lose(s, ARCHIVE_NODE, 0, OP_SCAN);
+	take_base(s);
+	for (usec_t end_us = s->sim->now_us + 3 * USEC_PER_SEC; s->sim->now_us < end_us;) {
+		take_mark(s);
+		if (archive.version.hlc != lone.origin.hi && !archive.lacks)
+			verdict_fail(&s->sim->verdict, "mark", UINT32_MAX,
+				     "a mark lacks the write of a node that has crashed, and names no node");
+	}
+
+	story_let(s, UINT32_MAX);
+	while (archive.lacks)
+		take_mark(s);
+	if (archive.version.hlc != lone.origin.hi)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark lacks a write that was repaired");
+	story_pass(s, 1);
+}
+
+static void a_mark_names_a_node_that_has_crashed_until_it_is_compared(void **state)
+{
+	story_needs(MUTANT_markcrash, tell_crashed);
+}
+
 static void a_mark_names_a_node_that_has_hints_for_a_quorum(void **state)
 {
 	story_needs(MUTANT_markhints, tell_hinted);
@@ -325,6 +360,7 @@ int main(void)
 		cmocka_unit_test(a_base_settles_the_copy_that_it_met),
 		cmocka_unit_test(healing_a_hole_closes_the_versions_in_it),
 		cmocka_unit_test(a_mark_names_a_node_that_has_hints_for_a_quorum),
+		cmocka_unit_test(a_mark_names_a_node_that_has_crashed_until_it_is_compared),
 		cmocka_unit_test(a_mark_names_a_node_with_a_pending_rescue),
 		cmocka_unit_test(a_mark_names_a_node_whose_rescue_began_after_its_report),
 	};

@@ -142,6 +142,29 @@ static void steady_writes_do_not_prolong_the_backlog(void **state)
 	cluster_free(c);
 }
 
+static bool is_named_by_mark(struct cluster *c, hlc_t floor)
+{
+	const struct msg ask = {.opcode = OP_MARK, .id = 1, .epoch = c->map.epoch, .mark.floor = floor};
+	const struct msg report = answer_at(c, 1, 0, &ask);
+	assert_int_equal(report.opcode, OP_MARK);
+	return report.mark.held;
+}
+
+static void a_mark_that_has_missed_notes_names_a_node_that_still_waits_for_a_quorum(void **state)
+{
+	struct cluster *c = cluster_new(3, /* hints_max= */ 0);
+	pass(c, 3 * USEC_PER_SEC);
+	drop(c, 0, 1, OP_PUSH, FOR_REQUESTS);
+	drop(c, 0, 2, OP_PUSH, FOR_REQUESTS);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", (struct msg_request){.level = LEVEL_EVENTUAL}), KV_OK);
+	const hlc_t written = c->result.version.hlc;
+	assert_int_equal(stats_of(c, 0).hints_pending, 0);
+
+	assert_false(is_named_by_mark(c, /* floor= */ 0));
+	assert_true(is_named_by_mark(c, written));
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -153,6 +176,7 @@ int main(void)
 		cmocka_unit_test(it_catches_up_without_the_node_that_has_its_hints),
 		cmocka_unit_test(the_backlog_lasts_until_the_hints_are_delivered),
 		cmocka_unit_test(steady_writes_do_not_prolong_the_backlog),
+		cmocka_unit_test(a_mark_that_has_missed_notes_names_a_node_that_still_waits_for_a_quorum),
 	};
 	return test_run("behind", tests);
 }
