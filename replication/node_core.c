@@ -81,6 +81,7 @@
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/lock_recovery.h"
 #include "replication/txn/page_load.h"
+#include "replication/txn/stored_reply.h"
 #include "replication/txn/txns.h"
 #include "schema/stored.h"
 
@@ -126,6 +127,8 @@ static const struct core_hooks hooks = {.stored = on_stored,
 					.txn_held = flusher_holds_txn,
 					.answering = held_answering,
 					.lacks_pages = fetch_start,
+					.store_replies = stored_reply_write,
+					.recall_reply = stored_reply_read,
 					.flush_due = flusher_note,
 					.grown = quotas_grown,
 					.missed = repair_missed,

@@ -54,7 +54,7 @@ bool write_chain_suits(const struct request *r)
 	if (r->msg.opcode == OP_TXN)
 		return m->txn.count <= STEPS_MAX && txn_writes(&m->txn);
 
-	/* Only the response has what such a write takes, so a failover would lose the data of a whole window. */
+	/* A node of 0.11.0, or one with a full disk, stores no reply. Its failure would lose what a whole window has taken. */
 	if (m->update.want_old || r->takes_items)
 		return false;
 

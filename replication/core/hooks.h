@@ -24,6 +24,12 @@ struct stored_change {
 	bool adopts; /* even with BEFORE's origin, AFTER may be what makes that value stable */
 };
 
+/** What an attempt of an update returns to its client. */
+struct attempt_reply {
+	struct version attempt;
+	struct slice value;
+};
+
 enum { CHANGED_PUTS_MAX = 2 };
 
 struct core_hooks {
@@ -43,6 +49,11 @@ struct core_hooks {
 	bool (*answering)(struct node_core *core, const struct op *op, struct msg *m);
 	/** Takes over the write OP, whose op->paxos.pages lacks pages of ROOT. */
 	void (*lacks_pages)(struct node_core *core, struct op *op, const struct record *root);
+	/** Takes over OP, whose ballot waits until the REPLIES of its attempts are durable. */
+	void (*store_replies)(struct node_core *core, struct op *op, const struct attempt_reply *replies,
+			      uint32_t count);
+	/** Takes over OP, which needs the reply of ATTEMPT that was stored for BALLOT. */
+	void (*recall_reply)(struct node_core *core, struct op *op, struct version ballot, struct version attempt);
 	/** KEY probably holds a value of SIZE bytes for which core_flush_is_due. */
 	void (*flush_due)(struct node_core *core, uint32_t bucket, struct blob *key, size_t size);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */

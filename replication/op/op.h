@@ -44,6 +44,7 @@ enum op_phase {
 	PHASE_READING,
 	PHASE_COPYING, /* a strong read makes what it saw stable */
 	PHASE_PREPARING,
+	PHASE_STORING, /* an ACCEPT waits until its replies are durable */
 	PHASE_ACCEPTING,
 	PHASE_DIRECT, /* an accept without a ballot */
 	PHASE_PUSHING,
@@ -520,6 +521,9 @@ void op_stabilize_forget(struct node_core *core, const void *owner);
 
 /** The operation's turn among this core's ballots on the key has come. */
 void op_update_run(struct node_core *core, struct op *op);
+
+/** OP, which is in PHASE_STORING, may send its ACCEPT. */
+void op_replies_stored(struct node_core *core, struct op *op);
 
 /** A strong read that found no stable record goes on by ballot. */
 void op_update_identity(struct node_core *core, struct op *op);

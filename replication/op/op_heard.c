@@ -28,6 +28,7 @@ static uint16_t phase_opcode(enum op_phase phase)
 		return OP_PUSH;
 	case PHASE_BACKOFF:
 	case PHASE_QUEUED:
+	case PHASE_STORING:
 	case PHASE_FORWARDING:
 	case PHASE_SCANNING:
 		return 0;

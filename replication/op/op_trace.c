@@ -34,6 +34,7 @@ static enum span_kind kind_of(enum op_phase phase)
 		return SPAN_COPY;
 	case PHASE_PREPARING:
 		return SPAN_PREPARE;
+	case PHASE_STORING:
 	case PHASE_ACCEPTING:
 		return SPAN_ACCEPT;
 	case PHASE_DIRECT:

@@ -26,6 +26,7 @@ replication_sources += files(
   'roots.c',
   'snapshot.c',
   'steps.c',
+  'stored_reply.c',
   'txn.c',
   'txn_invariants.c',
   'txns.c',

@@ -592,6 +592,18 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 	return response;
 }
 
+bool steps_take_results(const struct steps *steps)
+{
+	for (const struct step *s = steps->items; s != steps->items + steps->count; s++) {
+		const struct msg_update *u = &s->fields.update;
+		bool is_command = u->action == UPDATE_COLLECTION || u->action == UPDATE_COMMAND;
+		bool returns = s->fields.kind == STEP_READ || u->want_old || is_command;
+		if (returns && s->key->now.written)
+			return true;
+	}
+	return false;
+}
+
 uint64_t steps_digest(const struct steps *steps, uint64_t salt)
 {
 	uint64_t digest = salt;

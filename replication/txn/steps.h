@@ -131,6 +131,9 @@ static inline size_t steps_kept_max(const struct steps *steps)
 	return TXN_RESULTS_KEPT_MAX + (steps->recallable ? (size_t)steps->count * RESULT_WITH_NUMBER_SIZE : 0);
 }
 
+/** True if the STEPS, which have run, return a value or items of a key that they write. */
+bool steps_take_results(const struct steps *steps);
+
 /** Tells requests apart. A client that does not know SALT cannot aim for a collision. */
 uint64_t steps_digest(const struct steps *steps, uint64_t salt);
 

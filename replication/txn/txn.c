@@ -151,10 +151,24 @@ void txn_end_too_old(struct node_core *core, struct txn *txn)
 
 /* ---- the record ---- */
 
+/** True if the record keeps the results of TXN for a retry. */
+static bool keeps_results(const struct txn *txn)
+{
+	/* Nobody retries a flush, and a read is simply repeated. */
+	if (txn->done || !txn->writes)
+		return txn->response.results.size == 0;
+
+	if (txn->response.results.size <= steps_kept_max(&txn->steps))
+		return true;
+
+	/* No later read would find these. If they do not fit into the record, the transaction fails. */
+	return !txn->anonymous && steps_take_results(&txn->steps);
+}
+
 void txn_append_response(struct node_core *core, const struct txn *txn, struct buf *out)
 {
 	struct response kept = txn->response;
-	if (kept.results.size > (txn->writes && !txn->done ? steps_kept_max(&txn->steps) : 0))
+	if (!keeps_results(txn))
 		kept = (struct response){
 			.status = kept.status, .lost = true, .failed = kept.failed, .message = kept.message};
 	if (txn->opcode == OP_TXN && !txn->done) {

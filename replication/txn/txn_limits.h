@@ -35,6 +35,12 @@
 #define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
 #define TXN_SEARCH_ROWS      128u                /* records a tick, in the search for locks after a start */
 
+/* Replies that are stored for retries (replication/txn/stored_reply.h). */
+#define REPLY_RECORD_SIZE (4u << 20)          /* bytes of them in one record */
+#define REPLY_BULKY_SIZE  256u                /* a record with more is deleted, rather than left to the purge, */
+#define REPLY_BULKY_US    (60 * USEC_PER_SEC) /* after this time */
+#define REPLY_BULKY_MAX   (128u << 10)        /* records that wait for that on one core */
+
 /* Locks that are not worth their cost (replication/txn/lock_plan.h). */
 #define TXN_LOCKED_SIZE        TXN_FOUND_MAX /* of the values that an attempt locks unseen, or has in flight */
 #define TXN_DIVIDED_SIZE       (128u << 10)  /* storing so many bytes again costs as much as a request of its own */

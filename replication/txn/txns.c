@@ -10,6 +10,7 @@
 #include "replication/txn/pause.h"
 #include "replication/txn/record_lookup.h"
 #include "replication/txn/release.h"
+#include "replication/txn/stored_reply.h"
 #include "replication/txn/txn.h"
 
 void txns_init(struct node_core *core)
@@ -22,6 +23,8 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->sliced);
 	ilist_init(&core->txns->batch_loads);
 	ilist_init(&core->txns->pause.waiting);
+	ilist_init(&core->txns->replies.transfers);
+	ilist_init(&core->txns->replies.bulky);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
 }
@@ -38,6 +41,7 @@ void txns_release(struct node_core *core)
 	deleter_free_all(core);
 	lock_queue_free_all(core);
 	record_lookup_free_all(core);
+	stored_reply_free_all(core);
 	txn_window_release(core, all->help);
 	free(all->help);
 	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);

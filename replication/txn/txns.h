@@ -18,6 +18,7 @@
  *   deleter.h        deletes the keys that were too many to lock, after the commit
  *   locked_read.h    reads through a lock
  *   pause.h          holds transactions back for an archive mark
+ *   stored_reply.h   keeps the long reply of a write of one key in such a record, for retries
  *   call.h           the requests to registers that all of them make
  *
  * This header has a core's state for all of them.
@@ -45,6 +46,13 @@ struct txn_pause {
 	uint64_t locks_stored; /* how many locks this core's replica has stored since it started */
 };
 
+struct stored_replies {
+	struct ilist transfers; /* of struct reply_transfer */
+	struct ilist bulky;     /* of struct bulky_record, oldest first */
+	uint32_t bulky_count;
+	struct core_timer sweep;
+};
+
 struct txns {
 	struct hmap lock_queues; /* of struct lock_queue, by bucket and key */
 	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
@@ -64,6 +72,7 @@ struct txns {
 	uint32_t batch_load_keys;     /* that they have asked it for */
 	struct lock_recovery search;
 	struct txn_pause pause;
+	struct stored_replies replies;
 	usec_t *contended_us; /* by key hash: until when a key counts as contended (call.h); may be NULL */
 };
 

@@ -118,13 +118,6 @@ def may_fail(scenario, request):
     return request.outcome in SETTLED
 
 
-def lost_replies(scenario, requests):
-    """The exception "lost reply": a node that fails takes one pop of each list and client with it."""
-    if not scenario.faults():
-        return []
-    return {(r.client, r.key): r for r in requests if r.kind == 'pop' and r.outcome == 'reply_lost'}.values()
-
-
 def refused_retries(scenario, requests):
     """The exception "refused retry": an eventual write leaves no trace that could prove its first try undone."""
     if not scenario.faults() or not (scenario.quota or scenario.rate_limit):
@@ -183,7 +176,7 @@ def collisions(scenario, requests):
 
 
 def failures(scenario, requests):
-    exceptions = lost_replies, refused_retries, behind_each, behind_new_replica, collisions
+    exceptions = refused_retries, behind_each, behind_new_replica, collisions
     excepted = {id(request) for exception in exceptions for request in exception(scenario, requests)}
     if 0 <= scenario.excepted_max < len(excepted):
         yield f'{len(excepted)} requests needed an exception'

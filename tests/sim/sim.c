@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "proto/codec.h"
 #include "replication/handoff/handoff_limits.h"
@@ -10,6 +11,9 @@
 #include "replication/plan/layout.h"
 #include "replication/plan/voters.h"
 #include "replication/replica/replica_limits.h"
+#include "schema/hidden_key.h"
+#include "storage/keyspace.h"
+#include "storage/store_mem.h"
 #include "tests/sim/checkers/check_cache.h"
 #include "tests/sim/checkers/check_invariants.h"
 #include "tests/sim/faults/faults.h"
@@ -251,13 +255,45 @@ static void check_limit(struct sim *sim, const struct sim_node *n, const char *w
 			     n->index, count, what, most);
 }
 
+/** Adds NAME to the struct buf HASHES if it is that of a transaction record, and new. */
+static bool note_record(void *hashes, struct slice name, struct slice value)
+{
+	struct keyspace_key at;
+	struct buf *seen = hashes;
+	if (!keyspace_data_parse(name, &at) || !txn_record_is(at.bucket, at.key))
+		return true;
+
+	uint64_t hash = hash64(at.key);
+	for (size_t i = 0; i < seen->size; i += sizeof hash) {
+		if (load_le64(seen->data + i) == hash)
+			return true;
+	}
+	buf_append_le64(seen, hash);
+	return true;
+}
+
+/** The keys that nodes have made for stored replies: those on any disk, and one for each client whose reply may be on its way. */
+static uint64_t count_reply_keys(const struct sim *sim)
+{
+	CLEANUP(buf_release) struct buf hashes = BUF_INIT;
+	for (uint32_t i = 0; i < sim->options.node_count; i++) {
+		if (sim->nodes[i].store)
+			store_mem_foreach(sim->nodes[i].store, STORE_DATA, note_record, &hashes);
+	}
+	return hashes.size / sizeof(uint64_t) + sim->options.client_count;
+}
+
 /* A slot that is in use cannot be dropped: beyond the limit there are at most those of the run's keys. */
 static void check_core_limits(struct sim *sim, const struct sim_node *n, const struct core_stats *s)
 {
 	const struct sim_options *o = &sim->options;
 	check_limit(sim, n, "operations in flight", s->ops_in_flight, o->ops_max ? o->ops_max : OPS_MAX);
-	check_limit(sim, n, "slots", s->slots,
-		    (o->slots_max ? o->slots_max : SLOTS_MAX) + o->key_count + sim->watchers.own_keys);
+
+	uint64_t slots_max = (o->slots_max ? o->slots_max : SLOTS_MAX) + o->key_count + sim->watchers.own_keys;
+	if (s->slots > slots_max)
+		slots_max += count_reply_keys(sim);
+	check_limit(sim, n, "slots", s->slots, slots_max);
+
 	for (uint32_t i = 0; i < s->peer_count; i++) {
 		check_limit(sim, n, "hints for one target", s->peers[i].hints_pending,
 			    o->hints_max ? o->hints_max : HINT_KEYS_MAX);

@@ -32,7 +32,6 @@ static void check_reached(const struct cover *c)
 		c->cores.hints_replayed,
 		c->updates_done,
 		c->updates_on_hashes,
-		c->updates_lost,
 		c->told_never,
 		c->cores.offers_taken,
 		c->told_expired,

@@ -91,7 +91,7 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
  *
  * RET_ITEM, which may be NULL, holds the results and the request ID. The caller releases it. It is filled in for:
  *  - KV_OK. Every step took effect. If kv_item_is_lost, the response was lost and the retry could not recover the
- *    results.
+ *    results. That needs over 64 KiB of them, and no step that returns a value or items of a key that is written.
  *  - KV_CONDITION_FAILED. Nothing was written. kv_txn_failed returns the step, and kv_txn_result what it found.
  *
  * KV_CONFLICT: other transactions kept this one from finishing in time, and nothing was written. KV_REFUSED: a bucket

@@ -86,7 +86,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
  *
  *  - A read of one key takes the options of kv_get, with any level.
  *  - A write of one key takes those of kv_update, and is applied at most once. The key keeps its TTL unless ttl_ms is set. If
- *    err->in_doubt, pass err->write to kv_outcome. A failover can lose the reply of a pop, which KV_IN_DOUBT then says.
+ *    err->in_doubt, pass err->write to kv_outcome. A retry gets the same reply, also after a failover.
  *  - A command that can take several keys, such as LMOVE, LMPOP or SINTER, is a transaction. It is always strong, needs a
  *    bucket with strong writes, and its reply survives a failover. If err->in_doubt, pass err->write to kv_txn_outcome.
  *  - BLPOP, BLMOVE and the other blocking pops and moves repeat such a transaction until it takes an item. After their timeout

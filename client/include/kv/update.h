@@ -61,8 +61,8 @@ struct kv_update {
  * or the sum as text (ADD, ADD_FLOAT). kv_item_number reads the integers.
  *
  * KV_CONDITION_FAILED: a condition failed, the value is not a number, or the sum is out of range.
- * KV_IN_DOUBT with kv_item_is_lost: the update was applied, but its response was lost and
- * the retry could not recover the value; see docs/internals/retries.md.
+ * KV_IN_DOUBT with kv_item_is_lost: the update was applied, but its value is lost. A retry gets the same
+ * value, also after a failover, except as docs/reference/retry-rules.md says under "Lost reply".
  */
 enum kv_status kv_update(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			 const struct kv_update *update, struct kv_item *ret_item, struct kv_error *err);

@@ -372,11 +372,49 @@ static void update_fill_attempts(struct node_core *core, struct op *op, const st
 	update_note_attempt(core, op, c, keeps_lock ? op->paxos.ballot : combine_waiting(core, op, m, made));
 }
 
+static void update_send_accept(struct node_core *core, struct op *op, struct msg *accept, struct msg_splice splice)
+{
+	hlc_t asked = op->asked_hlc;
+	op_begin(core, op, PHASE_ACCEPTING, op_majority(op));
+	accept->id = op->id;
+	op->asked_hlc = asked;
+	large_value_send(core, op, update_accept_to(core, op), accept, splice);
+	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
+		update_again(core, op);
+}
+
+/**
+ * True if ACCEPT waits until the replies of its attempts are stored, or the ballot has failed. To Paxos, that is a slow network: the
+ * attempts are open from now on, and the replicas refuse them if they have promised more meanwhile.
+ */
+static bool update_stores_replies(struct node_core *core, struct op *op, const struct msg *accept,
+				  struct msg_splice splice)
+{
+	struct attempt_reply replies[BALLOT_WRITES_MAX];
+	uint32_t count = combine_replies(op, replies);
+	if (count == 0)
+		return false;
+
+	if (!large_value_keep_whole(core, op, accept)) {
+		update_again(core, op);
+		return true;
+	}
+	op->paxos.splice = splice;
+	op_pause(core, op, PHASE_STORING, op->deadline_us);
+	core->hooks.store_replies(core, op, replies, count);
+	return true;
+}
+
+void op_replies_stored(struct node_core *core, struct op *op)
+{
+	KV_ASSERT(op->phase == PHASE_STORING && op->paxos.accept_kind == ACCEPT_MINE);
+	update_send_accept(core, op, large_value_whole_accept(core, op), op->paxos.splice);
+}
+
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
 		   const struct write_effect *c)
 {
 	KV_ASSERT((kind == ACCEPT_MINE) == (c != NULL));
-	hlc_t asked = op->asked_hlc;
 	struct msg *req = op_message(core, op, OP_ACCEPT);
 	struct record *r = &req->replica.record;
 	struct combination made = {.rec = r, .lin = actions_alloc(core->out, LIN_MAX * sizeof *made.lin)};
@@ -431,14 +469,10 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_again(core, op);
 		return;
 	}
-	op_begin(core, op, PHASE_ACCEPTING, op_majority(op));
-	req->id = op->id;
-	op->asked_hlc = asked;
 	op->paxos.accept_kind = kind;
 	op->rejected = 0;
-	large_value_send(core, op, update_accept_to(core, op), req, splice);
-	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
-		update_again(core, op);
+	if (!changes || !update_stores_replies(core, op, req, splice))
+		update_send_accept(core, op, req, splice);
 }
 
 /* ---- a majority has promised ---- */

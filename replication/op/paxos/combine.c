@@ -268,7 +268,10 @@ static void record_attempt(const struct node_core *core, struct combination *mad
 {
 	uint64_t result = retry_response_stored(core, member->op, &member->change);
 	if (later > 0) {
-		made->lin[later - 1] = (struct lineage){.ver = version, .rid = member->op->rid, .result = result};
+		made->lin[later - 1] =
+			(struct lineage){.ver = version,
+					 .rid = member->op->rid,
+					 .result = retry_response_combined(member->op, result, later)};
 		return;
 	}
 	made->rec->rid = member->op->rid;
@@ -317,6 +320,22 @@ struct version combine_waiting(struct node_core *core, struct op *leader, const 
 	if (MUTANT(combineearly))
 		combine_accepted(core, leader);
 	return (struct version){.hlc = ballot.hlc - (attempts - 1), .id = ballot.id};
+}
+
+uint32_t combine_replies(const struct op *leader, struct attempt_reply ret[BALLOT_WRITES_MAX])
+{
+	uint32_t count = 0;
+	const struct op *op = leader;
+	while (op && version_equal(op->paxos.ballot, leader->paxos.ballot)) {
+		struct blob *value =
+			op == leader || op->paxos.accept_kind == ACCEPT_MINE ? retry_response_to_store(op) : NULL;
+		if (value) {
+			KV_ASSERT(count < BALLOT_WRITES_MAX);
+			ret[count++] = (struct attempt_reply){.attempt = op->version, .value = blob_slice(value)};
+		}
+		op = op == leader ? turn_first_waiting(leader) : turn_next_waiting(op);
+	}
+	return count;
 }
 
 /** The receipt of a failed condition names the replicas that hold what it was judged on. */
@@ -394,6 +413,8 @@ void combine_settle_retries(struct node_core *core, struct op *leader, const str
 
 		struct fate_of f = fate_judge_unasked(core, op, m, /* dead= */ 0);
 		if (f.fate < FATE_ANCESTOR || f.result == write_pack_sum(INT64_MIN))
+			continue;
+		if (retry_response_is_missing(core, op, f.attempt, f.result))
 			continue;
 
 		op->holders = op_strong_holders(leader, m->ver);

@@ -47,6 +47,9 @@ struct combination {
 MUST_USE struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,
 					struct combination *made);
 
+/** Lists the replies that have to be stored before LEADER's ballot is sent, and returns their number. They are borrowed. */
+uint32_t combine_replies(const struct op *leader, struct attempt_reply ret[BALLOT_WRITES_MAX]);
+
 /** A quorum has accepted LEADER's ballot: answers and frees the writes that joined it. */
 void combine_accepted(struct node_core *core, struct op *leader);
 

@@ -176,12 +176,25 @@ static bool update_leads_retries(const struct op *op)
 	return next && next->retry;
 }
 
+/** OP keeps its turn while the reply is read, and then prepares again. */
+static void update_recall_reply(struct node_core *core, struct op *op, const struct fate_of *f)
+{
+	op->paxos.attempt_open = true;
+	op_pause(core, op, PHASE_BACKOFF, op->deadline_us);
+	core->hooks.recall_reply(core, op, retry_response_ballot(f->attempt, f->result), f->attempt);
+}
+
 /** Looks at what became of earlier attempts; true if there is none or all are dead. */
 static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
 {
 	op->paxos.collected = core_gc_horizon(core);
 	struct fate_of f = fate_judge(op, m);
 	op->paxos.traced = f.traced;
+	if (f.fate >= FATE_ANCESTOR && retry_response_is_missing(core, op, f.attempt, f.result)) {
+		update_recall_reply(core, op, &f);
+		return false;
+	}
+
 	switch (f.fate) {
 	case FATE_EFFECTIVE:
 		if (update_leads_retries(op) && !update_is_stable(op, m))

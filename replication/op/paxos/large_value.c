@@ -78,6 +78,38 @@ struct msg_splice large_value_splice(struct node_core *core, const struct op *op
 	return op->opcode == OP_REWRITE ? splice_find(base, next, size) : splice_find_ends(base, next, size);
 }
 
+static void release_whole(struct node_core *core, struct op *op)
+{
+	core->op_bytes -= op->paxos.whole.rec.value.size;
+	record_copy_release(&op->paxos.whole);
+}
+
+bool large_value_keep_whole(struct node_core *core, struct op *op, const struct msg *accept)
+{
+	struct paxos_state *p = &op->paxos;
+	release_whole(core, op);
+	if (!record_copy_set(&p->whole, &accept->replica.record, accept->value_in))
+		return false;
+
+	core->op_bytes += p->whole.rec.value.size;
+	p->adopts = accept->replica.adopts;
+	return true;
+}
+
+struct msg *large_value_whole_accept(struct node_core *core, struct op *op)
+{
+	KV_ASSERT(version_equal(op->paxos.whole.rec.ver, op->paxos.ballot));
+	struct msg *m = op_message(core, op, OP_ACCEPT);
+	struct record *r = &m->replica.record;
+	*r = op->paxos.whole.rec;
+	actions_copy_history(core->out, r);
+	m->replica.next = op->paxos.next;
+	m->replica.no_sync = op->opcode == OP_REWRITE && op->no_sync;
+	m->replica.adopts = op->paxos.adopts;
+	core_lend_value(core, m, op->paxos.whole.value);
+	return m;
+}
+
 void large_value_send(struct node_core *core, struct op *op, uint32_t to, struct msg *accept,
 		      struct msg_splice splice)
 {
@@ -87,11 +119,8 @@ void large_value_send(struct node_core *core, struct op *op, uint32_t to, struct
 		bool differs = op->noted & 1u << i && !version_equal(op->replies[i].ver, splice.base);
 		p->spliced |= op->row.nodes[i] == core->self || differs ? 0 : to & 1u << i;
 	}
-	core->op_bytes -= p->whole.rec.value.size;
-	if (p->spliced && !record_copy_set(&p->whole, &accept->replica.record, accept->value_in))
+	if (p->spliced && !large_value_keep_whole(core, op, accept))
 		p->spliced = 0;
-	core->op_bytes += p->whole.rec.value.size;
-	p->adopts = accept->replica.adopts;
 	op_send_all(core, op, to & ~p->spliced, accept);
 	if (p->spliced) {
 		splice_cut(&accept->replica, splice);
@@ -104,15 +133,7 @@ void large_value_send_whole(struct node_core *core, struct op *op, uint32_t posi
 	if (!(op->paxos.spliced & 1u << position))
 		return;
 	COVER(splice_sent_whole);
-	KV_ASSERT(op->phase == PHASE_ACCEPTING && version_equal(op->paxos.whole.rec.ver, op->paxos.ballot));
+	KV_ASSERT(op->phase == PHASE_ACCEPTING);
 	op->paxos.spliced &= ~(1u << position);
-	struct msg *m = op_message(core, op, OP_ACCEPT);
-	struct record *r = &m->replica.record;
-	*r = op->paxos.whole.rec;
-	actions_copy_history(core->out, r);
-	m->replica.next = op->paxos.next;
-	m->replica.no_sync = op->opcode == OP_REWRITE && op->no_sync;
-	m->replica.adopts = op->paxos.adopts;
-	core_lend_value(core, m, op->paxos.whole.value);
-	op_send(core, op, position, m);
+	op_send(core, op, position, large_value_whole_accept(core, op));
 }

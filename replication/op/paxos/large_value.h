@@ -7,7 +7,7 @@
  *
  * The algorithm: PREPARE takes a large value only from the coordinator's own replica. If that is outdated, the next ballot asks all of
  * them. ACCEPT is spliced (model/splice.h), and sent again whole to a replica that lacks its base. What is promised and accepted is the
- * same either way, so the model has no such rules. The operation owns a copy of the record for that purpose. Nothing here fails.
+ * same either way, so the model has no such rules. The operation owns a copy of the record for that purpose.
  */
 #ifndef KV_REPLICATION_OP_PAXOS_LARGE_VALUE_H
 #define KV_REPLICATION_OP_PAXOS_LARGE_VALUE_H
@@ -33,6 +33,12 @@ struct msg_splice large_value_splice(struct node_core *core, const struct op *op
 /** Sends ACCEPT to the replicas in TO, spliced for those that may hold its base. */
 void large_value_send(struct node_core *core, struct op *op, uint32_t to, struct msg *accept,
 		      struct msg_splice splice);
+
+/** Keeps the record of ACCEPT, which is not spliced, in op->paxos.whole. False when out of memory. */
+MUST_USE bool large_value_keep_whole(struct node_core *core, struct op *op, const struct msg *accept);
+
+/** That ACCEPT again, in the actions' memory. */
+struct msg *large_value_whole_accept(struct node_core *core, struct op *op);
 
 /** The replica at POSITION could not make a spliced ACCEPT whole. */
 void large_value_send_whole(struct node_core *core, struct op *op, uint32_t position);

@@ -25,6 +25,7 @@
  *   3. Evaluate (decide.c, model/write.h). The write is applied to the base, and waiting writes to its result (combine.h).
  *      Rule: a read or a failed condition is reported only from a stable record, and an expiry only once it is a tombstone.
  *   4. ACCEPT (ballot.c). The replicas store the new record, with the base in its lineage.
+ *      A reply that the record cannot keep is stored first (txn/stored_reply.h).
  *      Rule: success is reported only when a quorum has made it durable. Any other end is in doubt while an attempt is open.
  *
  * Two shortcuts save the first round. A blind write depends on no base, so it begins with ACCEPT (direct.c). On a busy key, each ACCEPT

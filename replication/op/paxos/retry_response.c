@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
 #include "replication/op/paxos/packed_reply.h"
@@ -17,7 +18,8 @@ struct retry_response_note {
 	const char *text;
 	struct msg_update_result update;
 	struct blob *value;
-	usec_t kept_us; /* when the core took it over */
+	usec_t kept_us;  /* when the core took it over */
+	bool is_omitted; /* retry_response_is_omitted holds for its attempt */
 
 	/* What a refusal was judged on. */
 	struct version found; /* none: the key was absent */
@@ -59,6 +61,24 @@ static bool omits_reply(const struct op *op, const struct write_effect *c)
 	       c->result >> PACKED_TAG_SHIFT == PACKED_OMITTED;
 }
 
+bool retry_response_is_omitted(const struct op *op, uint64_t result)
+{
+	const struct msg_update *u = &op->write.update;
+	bool returns_bytes = u->want_old || u->action == UPDATE_COLLECTION || u->action == UPDATE_INCR_FLOAT;
+	return op->opcode == OP_UPDATE && returns_bytes && result >> PACKED_TAG_SHIFT == PACKED_OMITTED;
+}
+
+uint64_t retry_response_combined(const struct op *op, uint64_t result, uint32_t later)
+{
+	return retry_response_is_omitted(op, result) ? result | later : result;
+}
+
+struct version retry_response_ballot(struct version attempt, uint64_t result)
+{
+	KV_ASSERT(result >> PACKED_TAG_SHIFT == PACKED_OMITTED);
+	return (struct version){.hlc = attempt.hlc + (uint8_t)result, .id = attempt.id};
+}
+
 uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c)
 {
 	uint64_t packed;
@@ -82,12 +102,14 @@ void retry_response_note(struct node_core *core, struct op *op, const struct wri
 	if (!value)
 		return; /* as if another coordinator had made the attempt */
 	struct retry_response_note *note = xmalloc(sizeof *note);
-	*note = (struct retry_response_note){.next = op->paxos.notes,
-					     .attempt = op->version,
-					     .status = c->status,
-					     .text = c->text,
-					     .update = c->update,
-					     .value = value};
+	*note = (struct retry_response_note){
+		.next = op->paxos.notes,
+		.attempt = op->version,
+		.status = c->status,
+		.text = c->text,
+		.update = c->update,
+		.value = value,
+		.is_omitted = retry_response_is_omitted(op, retry_response_stored(core, op, c))};
 	if (found) {
 		note->found = found->org;
 		note->value_hash = found->value_hash;
@@ -157,6 +179,46 @@ static const struct retry_response_note *find_note(const struct retry_response_n
 	return note;
 }
 
+struct blob *retry_response_to_store(const struct op *op)
+{
+	/* Without the time of its first try, a request cannot be retried. */
+	if (op->t0 == 0 || MUTANT(portlost))
+		return NULL;
+
+	const struct retry_response_note *note = find_note(op->paxos.notes, op->version);
+	return note && note->is_omitted ? note->value : NULL;
+}
+
+bool retry_response_is_missing(const struct node_core *core, const struct op *op, struct version attempt,
+			       uint64_t result)
+{
+	if (!retry_response_is_omitted(op, result) || version_equal(op->paxos.sought, attempt))
+		return false;
+	return !find_note(op->paxos.notes, attempt) && !find_note(core->turns->responses.first, attempt);
+}
+
+void retry_response_recalled(struct node_core *core, struct op *op, struct version attempt,
+			     const struct slice *value)
+{
+	if (!value) {
+		op->paxos.sought = attempt;
+		return;
+	}
+
+	struct blob *copy = blob_new(*value);
+	if (!copy)
+		return; /* it will be sought again */
+
+	struct retry_response_note *note = xmalloc(sizeof *note);
+	*note = (struct retry_response_note){.next = op->paxos.notes,
+					     .attempt = attempt,
+					     .status = KV_OK,
+					     .update.existed = update_can_return_old(op->write.update.action),
+					     .value = copy};
+	op->paxos.notes = note;
+	core->op_bytes += copy->size;
+}
+
 static void set_value(struct msg *m, struct slice value)
 {
 	m->result.value = value;
@@ -166,7 +228,7 @@ static void set_value(struct msg *m, struct slice value)
 static bool from_notes(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {
 	const struct retry_response_note *note = find_note(op->paxos.notes, attempt);
-	if (!note && !write_is_recoverable(&op->write))
+	if (!note)
 		note = find_note(core->turns->responses.first, attempt);
 	if (!note)
 		return false;

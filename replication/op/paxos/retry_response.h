@@ -11,7 +11,8 @@
  *   1. the coordinator's notes on its own attempts, also those of an earlier try that ran out of time;
  *   2. the 8 bytes: a size, a sum, an integer reply, a stream ID, a short float or small bit fields (packed_reply.h), or whether
  *      the key existed together with a value of up to 7 bytes;
- *   3. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
+ *   3. the reply that the attempt's coordinator has stored before it sent the attempt (txn/stored_reply.h), which becomes a note;
+ *   4. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
  *
  * If none has the value, the response says `lost`. Its status is always certain. Only the notes have the version and value that
  * a refusal found; without them, the library reads the key (client/engine/recheck.h).
@@ -40,6 +41,26 @@ static inline bool retry_response_needs_value(const struct op *op)
 
 /** What the record keeps of C. For a command that has changed nothing and replies 0, that includes the reply. */
 uint64_t retry_response_stored(const struct node_core *core, const struct op *op, const struct write_effect *c);
+
+/** True if the stored RESULT of an attempt of OP lacks its reply. */
+bool retry_response_is_omitted(const struct op *op, uint64_t result);
+
+/** RESULT as it is stored if LATER attempts follow in its ballot. One that omits its reply has room to say so. */
+uint64_t retry_response_combined(const struct op *op, uint64_t result, uint32_t later);
+
+/** The ballot that has carried ATTEMPT, whose stored RESULT omits its reply. */
+struct version retry_response_ballot(struct version attempt, uint64_t result);
+
+/** The reply that has to be stored before the attempt under op->version is sent, or NULL. It is borrowed. */
+struct blob *retry_response_to_store(const struct op *op);
+
+/** True if OP has to look for the stored reply of ATTEMPT before it responds. */
+bool retry_response_is_missing(const struct node_core *core, const struct op *op, struct version attempt,
+			       uint64_t result);
+
+/** That search has found VALUE, which is copied. NULL: no reply is stored. */
+void retry_response_recalled(struct node_core *core, struct op *op, struct version attempt,
+			     const struct slice *value);
 
 /** True if the stored RESULT says so. OP is a retry of that write, or asks for its outcome. */
 bool retry_response_is_unchanged(const struct op *op, uint64_t result);

@@ -39,6 +39,7 @@ struct paxos_state {
 	uint32_t spliced;         /* bits: were sent a spliced ACCEPT, and not the whole one yet */
 	struct record_copy whole; /* the record of that ACCEPT, */
 	bool adopts;              /* and its flag */
+	struct msg_splice splice; /* of an ACCEPT that waits in `whole` until its replies are stored */
 	bool unlisted;            /* REWRITE: it builds on a lock that has added no index row */
 	bool yielded;             /* it has waited for a distant rival (fairness.h) */
 	bool promised;            /* a quorum has promised at least once */
@@ -76,6 +77,7 @@ struct paxos_state {
 	bool unknowable;                   /* the fate of the request cannot be determined any more */
 	hlc_t collected;                   /* deletions up to it may have been purged without a trace */
 	struct retry_response_note *notes; /* UPDATE: the responses to them (retry_response.h) */
+	struct version sought;             /* the attempt for which no stored reply was found */
 	uint32_t attempt_count;
 	uint8_t below_ballot[ATTEMPTS_MAX];    /* clock units from each attempt up to the ballot that combined it */
 	struct version attempts[ATTEMPTS_MAX]; /* not initialised beyond attempt_count */

@@ -82,7 +82,6 @@
 	X(ops_unanswered)                                                                                          \
 	X(updates_done)                                                                                            \
 	X(updates_on_hashes)                                                                                       \
-	X(updates_lost) /* of them with a result that their retry could not recover */                             \
 	X(told_committed)                                                                                          \
 	X(told_never)                                                                                              \
 	X(told_expired)                                                                                            \

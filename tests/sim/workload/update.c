@@ -55,7 +55,7 @@ bool update_is_used(const struct sim *sim, const struct history_op *op)
 	return op->form != HISTORY_PLAIN || is_on_hash(sim, op);
 }
 
-/* A record keeps the reply to HINCRBY for a retry, but that to HINCRBYFLOAT only if it is short. */
+/* A record keeps the reply to HINCRBY for a retry, and a long one to HINCRBYFLOAT is stored apart. */
 static void encode_addition(const struct history_op *op, struct buf *operand)
 {
 	char delta[sizeof "-9223372036854775808"];
@@ -107,13 +107,7 @@ void update_done(struct sim *sim, struct history_op *op, const struct msg_result
 	sim->cover.updates_done++;
 	sim->cover.updates_on_hashes += on_hash;
 	if (r->update.lost) {
-		sim->cover.updates_lost++;
-		if (op->attempts == 1)
-			verdict_fail(&sim->verdict, "value", op->key, "#%u lost its result without a retry",
-				     op->index);
-		else if (on_hash && op->form != HISTORY_UPDATE_OTHER)
-			verdict_fail(&sim->verdict, "value", op->key, "#%u lost a reply that is an integer",
-				     op->index);
+		verdict_fail(&sim->verdict, "value", op->key, "#%u has lost its reply", op->index);
 	} else if (update_can_return_old(action_of(op))) {
 		op->has_found = true;
 		op->found =

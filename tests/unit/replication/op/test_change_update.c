@@ -135,7 +135,9 @@ static void a_retry_returns_the_same_result_or_says_that_it_is_lost(void **state
 {
 	struct cluster *c = cluster_with_updates();
 	returns(c, "new", first_try(c, "7 bytes", "new", UPDATE(SET, .update.want_old = true)), "7 bytes");
-	is_lost(c, "new", first_try(c, "8 bytes!", "new", UPDATE(SET, .update.want_old = true)));
+	returns(c, "new", first_try(c, "8 bytes!", "new", UPDATE(SET, .update.want_old = true)), "8 bytes!");
+	assert_true(c->result.update.existed);
+	returns(c, NULL, first_try(c, "8 bytes!", NULL, UPDATE(DELETE, .update.want_old = true)), "8 bytes!");
 	assert_true(c->result.update.existed);
 	returns(c, NULL, first_try(c, "8 bytes!", NULL, UPDATE(DELETE, .if_present = true)), "");
 	assert_true(c->result.update.existed);
@@ -156,7 +158,7 @@ static void a_retry_returns_the_same_result_or_says_that_it_is_lost(void **state
 	/* The record has no room for so long a result. */
 	again = first_try(c, "1000000000000", "0.25", UPDATE(INCR_FLOAT, NO_MORE));
 	returns(c, "1", UPDATE(INCR_FLOAT, NO_MORE), "1000000000001.25");
-	is_lost(c, "0.25", again);
+	returns(c, "0.25", again, "1000000000000.25");
 	assert_reads(c, 2, "k", "1000000000001.25");
 	cluster_free(c);
 }

@@ -388,7 +388,8 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 	struct cluster *c = bank();
 	char *large = xcalloc(1, VALUE_SIZE_DEFAULT_MAX);
 	memset(large, 'x', VALUE_SIZE_DEFAULT_MAX - 1);
-	struct msg_request r = request(c, STEPS(put("a", large), get("a")));
+	assert_int_equal(transact(c, 1, STEPS(put("a", large))), KV_OK);
+	struct msg_request r = request(c, STEPS(put("c", "new"), get("a")));
 	assert_int_equal(call(c, 1, OP_TXN, "", NULL, r), KV_OK);
 	assert_string_equal(results, "ok: ok:xxxxxxxxxxxxxxxx ");
 	r.attempt = 1;
@@ -401,6 +402,22 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 	assert_true(retry_is_decided(&c->result));
 	assert_reads(c, 0, "b", "10");
 	free(large);
+	cluster_free(c);
+}
+
+static void a_large_value_that_a_transaction_takes_is_kept_for_a_retry(void **state)
+{
+	struct cluster *c = bank();
+	CLEANUP(free_ptr) char *large = xcalloc(1, 2 * TXN_RESULTS_KEPT_MAX + 1);
+	memset(large, 'x', 2 * TXN_RESULTS_KEPT_MAX);
+	assert_int_equal(transact(c, 1, STEPS(put("a", large))), KV_OK);
+
+	struct msg_request r = request(c, STEPS(get("a"), put("a", "taken")));
+	for (; r.attempt < 2; r.attempt++) {
+		assert_int_equal(call(c, (node_id)r.attempt, OP_TXN, "", NULL, r), KV_OK);
+		assert_false(c->result.update.lost);
+		assert_string_equal(results, "ok:xxxxxxxxxxxxxxxx ok: ");
+	}
 	cluster_free(c);
 }
 
@@ -529,6 +546,7 @@ int main(void)
 		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
 		cmocka_unit_test(a_recallable_transaction_keeps_the_numbers_of_all_its_steps),
 		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
+		cmocka_unit_test(a_large_value_that_a_transaction_takes_is_kept_for_a_retry),
 		cmocka_unit_test(a_short_request_cannot_make_large_values_without_bound),
 		cmocka_unit_test(other_steps_under_the_same_id_learn_nothing),
 		cmocka_unit_test(a_retried_update_does_not_return_the_intent),
