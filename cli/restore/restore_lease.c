@@ -74,7 +74,7 @@ static int admit_mix(struct restore_lease *c, struct ctl *ctl, struct slice earl
 	if ((is_leased || c->is_foreign) && !ctl->args.yes) {
 		ctl_say(ctl,
 			"the bucket holds %s, which would be mixed with %s. Restore --into a new bucket, or pass --yes to "
-			"accept parts of transactions",
+			"mix them, which can leave parts of transactions",
 			buf_cstr(&shown), c->identity);
 		c->would_refuse = true;
 		return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);

@@ -111,7 +111,7 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 		return 0;
 	}
 	ctl_say(ctl,
-		"this cluster holds %s, which would be mixed with %s. Use a new cluster%s, or pass --yes to accept parts of transactions",
+		"this cluster holds %s, which would be mixed with %s. Use a new cluster%s, or pass --yes to mix them, which can leave parts of transactions",
 		holds, identity, *earlier ? ", complete the first restore with the same backup or --at" : "");
 	t->would_refuse = true;
 	return ctl->args.dry_run ? 0 : status_exit_code(KV_REFUSED);

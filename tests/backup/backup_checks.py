@@ -129,7 +129,8 @@ def a_script_leaves_a_cluster_in_use_alone(c):
         put(production, 'order', '1')
         fails(production, REFUSED, '--yes', 'backup', 'restore', c.staging, *SLOW)
         equal(production.json('backup', 'restore', c.staging, '--dry-run', *SLOW)['would_be_refused'], True)
-        fails(production, REFUSED, 'would be mixed', 'backup', 'restore', back_up(c, 'open'), '--bucket', '0', *SLOW)
+        fails(production, REFUSED, 'would be mixed', 'backup', 'restore', back_up(c, 'open'), '--bucket', '0',
+              *SLOW)
         equal([production.run('get', key, *SLOW)[0] for key in ('test-mode', 'k')], [NOT_FOUND] * 2)
         equal((production.json('user', 'ls'), production.json('status').get('restore_incomplete')), ([], None))
 

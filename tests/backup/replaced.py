@@ -83,7 +83,7 @@ def every_client_ends_and_says_why(kvctl, kvd):
         watcher.wait_for('no node can serve the watch')
         equal(watcher.process.poll(), None)  # an empty node may be about to replace one of a cluster that returns
         form(c, new)
-        c.must('backup', 'restore', c.path('copies'), '-e', new['client'], '--timeout', '30s')
+        c.must('backup', 'restore', c.path('copies'), '--yes', '-e', new['client'], '--timeout', '30s')
 
         for client in waiter, watcher, top, candidate, holder:
             code = LOST if client is holder else REFUSED

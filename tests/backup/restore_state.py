@@ -191,7 +191,8 @@ def a_strict_mark_has_the_writes_of_both_sides_of_a_split(c):
     def write(side):
         rows.update(written := {f'{side}{i}': 'v' * 20000 for i in range(150)})
         lines = ''.join(f'{key}\t{value}\n' for key, value in written.items()).encode()
-        wait_for('the writes', lambda: old.must('load', '-', '--format', 'tsv', '-c', 'eventual', *SLOW, stdin=lines),
+        wait_for('the writes',
+                 lambda: old.must('load', '-', '--format', 'tsv', '-c', 'eventual', *SLOW, stdin=lines),
                  PATIENCE)
 
     def hint_count():

@@ -136,7 +136,8 @@ def a_shell_stops_at_a_failed_line_if_asked_to(c):
 
 def a_script_stops_at_a_failed_write(c):
     c.must('put', 'original', '1')
-    for line, code in (b'put copy 1 --bucket missing', 2), (b'put original 2 --if-absent', 4), (b'put copy a\0b', 2):
+    for line, code in [(b'put copy 1 --bucket missing', 2), (b'put original 2 --if-absent', 4),
+                       (b'put copy a\0b', 2)]:
         script = line + b'\ndel original\n'
         contains(refusal(c, 'shell', code=code, stdin=script), 'stopped at line 1')
         equal(c.must('get', 'original'), b'1')

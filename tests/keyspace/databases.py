@@ -75,7 +75,8 @@ def namings(c, event='redis.naming'):
 def a_connection_with_a_weaker_level_keeps_the_eventual_writes(c):
     with Connection(addresses(c)[0]) as r:
         equal(r.pipeline([['SELECT', 11], ['KV.CONSISTENCY', 'eventual'], ['EVAL', 'return 1', 0],
-                          ['MSET', 'a', 1, 'b', 2], ['KV.CONSISTENCY', 'strong']]), ['+OK', '+OK', ':1', '+OK', '+OK'])
+                          ['MSET', 'a', 1, 'b', 2], ['KV.CONSISTENCY', 'strong']]),
+              ['+OK', '+OK', ':1', '+OK', '+OK'])
         for block, replies in ([['GET', 'a'], ['GET', 'b']], [b'1', b'2']), ([['SUNION', 's', 't']], [[]]):
             wait_for('the reads', lambda: r.pipeline([['MULTI'], *block, ['EXEC']])[-1] == replies)
         claim(11, 'not in', named(c))
@@ -106,7 +107,8 @@ def flushall_empties_every_database_or_none(c):
     with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as own, Connection(addresses(own)[0]) as r:
         for bucket in '0', '3', '20':
             own.must('put', 'native', 'v', '--bucket', bucket, '-c', 'strong', *PATIENT)
-        for database, write in (0, ['SET', 'a', 1]), (1, ['SET', 'a', 1]), (2, ['EVAL', "redis.call('INCR', 'a')", 0]):
+        for database, write in [(0, ['SET', 'a', 1]), (1, ['SET', 'a', 1]),
+                                (2, ['EVAL', "redis.call('INCR', 'a')", 0])]:
             r.pipeline([['SELECT', database], write])
         for database in 0, 3:
             contains(r.pipeline([['SELECT', database], ['FLUSHALL']])[1], 'nothing was deleted: database 3')

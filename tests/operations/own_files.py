@@ -63,7 +63,8 @@ def a_new_file_with_an_export_is_private(c):
 def a_development_node_keeps_the_data_directory_of_its_file(c):
     addresses = pathlib.Path(c.path('kept/addresses'))
     pathlib.Path(c.path('dev.yaml')).write_text(f'node: {{data_dir: "{addresses.parent}"}}\n'
-                                                'listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", http: "off"}\n')
+                                                'listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", '
+                                                'http: "off"}\n')
     for words in ['put', 'k', 'v', '-c', 'strong'], ['get', 'k', '-c', 'strong']:
         with subprocess.Popen([c.environment['KVD'], '--dev', '--config', c.path('dev.yaml')],
                               stderr=subprocess.DEVNULL) as node:

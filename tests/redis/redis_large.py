@@ -116,7 +116,8 @@ def the_longest_reply_is_possible_without_pages(c):
 
 def a_database_gets_a_name_when_it_needs_pages(c):
     with connect(c) as r:
-        equal(r.pipeline([['SELECT', 1], ['KV.CONSISTENCY', 'eventual'], ['SADD', 'small', 1]]), ['+OK', '+OK', ':1'])
+        equal(r.pipeline([['SELECT', 1], ['KV.CONSISTENCY', 'eventual'], ['SADD', 'small', 1]]),
+              ['+OK', '+OK', ':1'])
         claim(b'redis-db1', 'not in', c.must('bucket', 'ls'))
         fill(r, 'SADD', 'tag')
         equal(r('SCARD', 'tag'), f':{COUNT}')

@@ -9,6 +9,7 @@
  * some. So it walks twice, and refuses before its first deletion if the first walk finds such a key.
  */
 #include "base/bytes.h"
+#include "replication/model/archive_rules.h"
 #include "server/access/audit_event.h"
 #include "server/redis/commands/resp_commands.h"
 #include "server/redis/commands/resp_survey.h"
@@ -290,6 +291,14 @@ void cmd_flushdb(struct resp_call *call)
 
 void cmd_flushall(struct resp_call *call)
 {
-	if (resp_gate_permits(call))
+	if (!resp_gate_permits(call))
+		return;
+
+	/* The first walk only reads, so a standby would let it pass. */
+	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
+	struct error err;
+	if (catalog && standby_admit(catalog, /* token= */ 0, &err) != KV_OK)
+		resp_call_fail(call, "READONLY %s", err.message);
+	else
 		flush(call, WALK_CHECK_ALL);
 }

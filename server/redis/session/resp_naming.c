@@ -23,7 +23,8 @@ static bool lacks_name(const struct resp_session *s, uint32_t number)
 
 static bool all_are_up(const struct resp_session *s)
 {
-	return detector_first_unreachable(s->shard->node.core) == NODE_NONE;
+	const struct node_core *core = s->shard->node.core;
+	return core->map && detector_first_unreachable(core) == NODE_NONE;
 }
 
 /** Writes a name for NUMBER that no bucket has into TEXT. False if there is none. */
