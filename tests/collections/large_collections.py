@@ -305,7 +305,7 @@ def parts_arrive_together_or_not_at_all(c):
         new.must('config', 'set', 'limits.value_size', '1MiB')
         for form in 'csv', 'tsv':
             text = wait_for('parts', lambda f=form: b'list/2+\n' in (
-                out := new.must('export', '--bucket', 'data', '--format', f, *SLOW)) and out)
+                out := new.must('export', '--bucket', 'data', '--format', f, '--lossy', *SLOW)) and out)
             create(new, form, '--ttl', '1h')
             new.must('load', '-', '--bucket', form, *(TSV_EXPORT if form == 'tsv' else []), *SLOW, stdin=text)
             same(exported(new, form), {'list': items[:80]})

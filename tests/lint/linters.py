@@ -40,7 +40,7 @@ def write(tree, files):
 def differences(tree, arguments, expected):
     """Runs the tree's scripts/lint, and compares the checks that failed with EXPECTED."""
     done = subprocess.run([tree / 'scripts/lint', *arguments], cwd=tree, capture_output=True, text=True)
-    failed = {line.partition(' - ')[2].replace('-14 ', ' ') for line in done.stdout.split('\n')
+    failed = {line.partition(' - ')[2].replace('-22 ', ' ') for line in done.stdout.split('\n')
               if line.startswith('not ok')}
     if failed == set(expected) and done.returncode == bool(expected):
         return []

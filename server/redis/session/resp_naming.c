@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "collection/page_key.h"
+#include "replication/core/core.h"
 #include "replication/peers/detector.h"
 #include "server/access/audit_event.h"
 #include "server/redis/engine/resp_request.h"

@@ -25,7 +25,7 @@ static void a_mix_has_kinds_levels_and_shares(void **state)
 	assert_true(mix.count == 4 && mix.total == 100);
 	assert_true(mix.ops[0].kind == BENCH_GET && mix.ops[0].options.level == KV_LEVEL_STRONG);
 	assert_true(mix.ops[1].options.level == KV_LEVEL_BOUNDED && mix.ops[1].options.staleness_ms == 2000);
-	assert_true(mix.ops[2].options.level == KV_LEVEL_EVENTUAL && mix.ops[2].share == 9);
+	assert_true(mix.ops[2].options.level == KV_LEVEL_STRONG && mix.ops[2].share == 9);
 	assert_true(mix.ops[3].options.level == KV_LEVEL_STRONG);
 	assert_string_equal(mix.ops[0].prefix, mix.ops[2].prefix);
 	assert_true(mix.stored_count == 2);

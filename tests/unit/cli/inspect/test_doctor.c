@@ -18,6 +18,7 @@ static void make_healthy(void)
 	static const char *const names[NODES] = {"n1", "n2", "n3"};
 	for (int i = 0; i < NODES; i++)
 		nodes[i] = (struct doctor_node){.name = names[i],
+						.peer_address = "10.0.0.1:7101",
 						.answers = true,
 						.ready = true,
 						.normal = true,
