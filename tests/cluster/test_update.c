@@ -23,7 +23,7 @@ static void assert_value(const char *text)
 	assert_slice_equal(slice_of(item.value.data, item.value.size), slice_str(text));
 }
 
-static void updates_compare_return_and_report_a_lost_value(void **state)
+static void updates_compare_and_a_retry_returns_the_same_value(void **state)
 {
 	struct cluster *c = cluster_new(NULL);
 	struct kv_options o = KV_OPTIONS_INIT;
@@ -52,9 +52,9 @@ static void updates_compare_return_and_report_a_lost_value(void **state)
 	assert_value("1000000.25");
 
 	id.attempt = 1;
-	assert_int_equal(run(c, &o, &set), KV_IN_DOUBT);
-	assert_true(kv_item_existed(&item) && kv_item_is_lost(&item));
-	assert_null(item.value.data);
+	assert_int_equal(run(c, &o, &set), KV_OK);
+	assert_true(kv_item_existed(&item) && !kv_item_is_lost(&item));
+	assert_value("1000000.25");
 	kv_item_release(&item);
 }
 
@@ -224,7 +224,7 @@ static void a_session_forgets_older_versions_when_the_results_of_its_commit_are_
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
-		harness_test(updates_compare_return_and_report_a_lost_value),
+		harness_test(updates_compare_and_a_retry_returns_the_same_value),
 		harness_test(an_asynchronous_update_copies_its_arguments),
 		harness_test(every_refused_write_has_a_reason),
 		harness_test(a_repeated_refusal_reports_what_the_key_has),
