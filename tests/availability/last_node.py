@@ -16,7 +16,7 @@ from helpers.resp import PATIENCE, connect, together, wait_until_serving
 
 ANY, EVENTUAL = ('KV.WITH', 'eventual', 'any'), ('KV.WITH', 'eventual')
 IN_FORCE = [['KV.CONSISTENCY', 'reads'], ['KV.CONSISTENCY', 'writes']]
-COLUMNS = '1', 'redis', 'available'  # the buckets of the table
+COLUMNS = '20', 'redis', 'available'  # the buckets of the table
 NOT_SERVED = 5, 6, 8  # exit codes
 
 
