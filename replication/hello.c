@@ -2,6 +2,7 @@
 #include "replication/hello.h"
 
 #include "base/advice.h"
+#include "base/feature.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 
@@ -15,6 +16,12 @@ static enum kv_status judge_namesake(const struct node_core *core, const struct 
 			 "incarnation %llu of this node is running here, and this is incarnation %llu; stop the "
 			 "other process, or this one if its data directory is a copy",
 			 (unsigned long long)core->config.incarnation, (unsigned long long)hello->incarnation);
+}
+
+static enum kv_status refuse_earlier(const struct msg_hello *hello, struct error *err)
+{
+	return error_set(err, KV_VERSION, "node %.*s runs an earlier release; stop it and upgrade it",
+			 (int)MIN(hello->name.size, 64u), (const char *)hello->name.data);
 }
 
 bool hello_lacks_map(const struct node_core *core, const struct msg_hello *hello)
@@ -32,6 +39,8 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 	if (uuid_is_zero(&hello->cluster) && hello->index != NODE_NONE)
 		return error_set(err, KV_DENIED, "a node that is not in a cluster cannot have index %u",
 				 hello->index);
+	if (!uuid_is_zero(&hello->cluster) && feature_level_of(hello->features) < LEVEL_LOWEST)
+		return refuse_earlier(hello, err);
 	if (hello_lacks_map(core, hello))
 		return KV_OK;
 	char theirs[UUID_TEXT_SIZE], ours[UUID_TEXT_SIZE];
@@ -42,8 +51,7 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 	if (uuid_is_zero(&hello->cluster))
 		return KV_OK; /* it has no map yet and may only be told one */
 	if (feature_level_of(hello->features) < core->map->desc.feature_level)
-		return error_set(err, KV_VERSION, "node %.*s runs an earlier release; stop it and upgrade it",
-				 (int)MIN(hello->name.size, 64u), (const char *)hello->name.data);
+		return refuse_earlier(hello, err);
 	const struct map_node *node = cluster_map_find(core->map, &hello->node);
 	uuid_format(&hello->node, theirs);
 	if (!node || node->state == NODE_REMOVED)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/feature.h"
 #include "base/rng.h"
 #include "replication/node_core.h"
 #include "replication/replica/ahead.h"
@@ -109,6 +110,7 @@ static void start(struct alone *a)
 			       .cluster.bytes = {1},
 			       .epoch = 1,
 			       .partitions = PARTITIONS,
+			       .feature_level = LEVEL_ADOPTED,
 			       .replicas = 1,
 			       .node_count = 1,
 			       .nodes = &node,

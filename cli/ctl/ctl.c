@@ -25,6 +25,13 @@ static const char *choice_variable(const struct ctl *ctl, const char *name)
 	return text ? text : "";
 }
 
+/** The client's setting `acks`, or "". A scan ignores the session of the environment, but whoever has one has chosen. */
+static const char *default_acks(const struct ctl *ctl)
+{
+	const char *text = choice_variable(ctl, "KVCTL_ACKS");
+	return !*text && ctl->args.session_file && !ctl->session ? "1" : text;
+}
+
 /** The client's setting `replies`, or "". All lines of a shell have the same, so that they share its client. */
 static const char *default_replies(const struct ctl *ctl)
 {
@@ -61,7 +68,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"insecure", args->insecure ? "true" : "false"},
 		{"types", "true"},
 		{"omit_large", "true"},
-		{"acks", choice_variable(ctl, "KVCTL_ACKS")},
+		{"acks", default_acks(ctl)},
 		{"replies", default_replies(ctl)},
 		{"wait_throttled", loads ? "true" : "false"},
 	};

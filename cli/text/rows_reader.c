@@ -17,6 +17,8 @@ enum kv_status rows_read(struct rows_reader *reader, struct row *row, struct err
 						  : rows_json_read(&reader->json, &reader->input, row, err);
 	} while ((status == KV_OK || status == KV_INVALID) && reader->input.row_line < reader->options.from_line &&
 		 !interrupt_pending());
+	if ((status == KV_OK || status == KV_INVALID) && reader->input.row_line < reader->options.from_line)
+		return error_set(err, KV_CLOSED, "interrupted");
 	if (status == KV_OK && row->key.size == 0)
 		return error_set(err, KV_INVALID, "the key is empty");
 	return status;

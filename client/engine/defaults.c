@@ -317,6 +317,7 @@ void defaults_confirm(const struct request *r)
 
 bool defaults_are_confirmed(const struct request *r)
 {
-	return !follows(r) || r->msg.request.level == LEVEL_STRONG ||
-	       (r->engine->confirmed_buckets & bucket_bit(r));
+	const struct msg_request *m = &r->msg.request;
+	bool is_settled = m->level == LEVEL_STRONG && !m->open.unchosen;
+	return !follows(r) || is_settled || (r->engine->confirmed_buckets & bucket_bit(r));
 }

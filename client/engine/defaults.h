@@ -63,7 +63,7 @@ void defaults_overhear(const struct request *r, const struct msg *reply);
 /** A node has served R, and so has agreed with the defaults that it named. */
 void defaults_confirm(const struct request *r);
 
-/** False if R is weak, and its bucket may yet turn out to be strong. A retry would then end in doubt. It is only a hint. */
+/** False if R's bucket may yet turn out to have another level. A retry could then end in doubt. It is only a hint. */
 bool defaults_are_confirmed(const struct request *r);
 
 #endif

@@ -304,7 +304,7 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	ret->replicas_staged = pb->replicas_staged;
 	ret->name = codec_get_bytes(&pb->name);
 	ret->epoch = pb->epoch;
-	ret->feature_level = feature_level_raised(pb->feature_level);
+	ret->feature_level = pb->feature_level;
 	ret->catalog_version = pb->catalog_version;
 	ret->catalog_change = codec_get_bytes(&pb->catalog_change);
 	ret->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
@@ -522,5 +522,6 @@ enum kv_status codec_map_decode(struct slice stored, struct arena *arena, struct
 		return status;
 	memset(ret, 0, sizeof *ret);
 	status = get_map((const Kv__ClusterMap *)unpacked, arena, ret);
+	ret->feature_level = feature_level_raised(ret->feature_level);
 	return status == KV_OK ? msg_check_map(ret) : status;
 }

@@ -68,7 +68,7 @@ static uint32_t index_of(const struct clock_periods *p, uint32_t number)
 
 void clock_periods_settle_confirmed(struct clock_periods *p)
 {
-	uint32_t right = index_of(p, p->confirmed);
+	uint8_t right = (uint8_t)index_of(p, p->confirmed);
 	if (p->confirmed == 0 || right < p->settled || right == p->count)
 		return;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/map_spread.h"
 
+#include "base/feature.h"
 #include "replication/core/core.h"
 #include "replication/peers/detector.h"
 
@@ -21,6 +22,11 @@ static enum kv_status judge_map(const struct node_core *core, const struct map_d
 	struct error err = {0};
 	if (core->map && !uuid_equal(&core->map->desc.cluster, &map->cluster))
 		return KV_WRONG_CLUSTER;
+
+	/* Only a running node of an earlier release sends such a map. Raising it here would lock that node out of its own store. */
+	if (map->feature_level < LEVEL_LOWEST)
+		return KV_VERSION;
+
 	enum kv_status status = cluster_map_check(map, &err);
 	if (status == KV_OK && core->map && map->epoch > core->map->desc.epoch)
 		status = cluster_map_check_next(&core->map->desc, map, &err);

@@ -65,6 +65,7 @@ static void keep_claim(struct conn *c, const struct msg_hello *hello)
 				       .incarnation = hello->incarnation,
 				       .boot_nonce = hello->boot_nonce,
 				       .map_epoch = hello->map_epoch,
+				       .features = hello->features,
 				       .marks = {claim->marks, hello->marks.count}};
 }
 

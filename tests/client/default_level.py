@@ -115,6 +115,8 @@ def so_does_one_choice_of_the_client(c):
             code, _, talk = c.run(*words.split(), *PATIENT, stdin=b'k\tv\n', **variable)
             equal((variable, words, talk if code else ''), (variable, words, ''))
 
+    equal(c.run('scan', *PATIENT, KVCTL_SESSION_FILE=c.path('session'))[0], 0)
+
     for call in LIBRARY_CALLS:
         library_calls(c, Options(7, level=None, default_replies='1'), [call])
 

@@ -344,6 +344,7 @@ static void who_came_before_the_map_is_judged_by_it(void **state)
 			    .hello = {.kind = HELLO_PEER,
 				      .proto_min = PROTO_VERSION_MIN,
 				      .proto_max = PROTO_VERSION_MAX,
+				      .features = UINT32_MAX,
 				      .cluster.bytes = {1},
 				      .node.bytes = {2},
 				      .index = 1,

@@ -105,7 +105,8 @@ void msg_gen_map(struct rng *rng, struct arena *arena, struct map_desc *ret)
 		ret->regions[i].replicas_next = (uint32_t)rng_between(rng, 0, REPLICAS_MAX);
 	}
 	ret->paused = rng_chance(rng, 500000);
-	ret->feature_level = feature_level_raised(number(rng, 64)); /* a lower one does not come back */
+	ret->feature_level =
+		feature_level_raised(number(rng, 64)); /* a lower one is raised when it is read from a store */
 	ret->settings = gen_settings(rng);
 	ret->catalog_version = number(rng, 64);
 	ret->catalog_change = bytes(rng, arena, 0, ret->catalog_version != 0 ? CATALOG_CHANGE_MAX : 0);

@@ -304,7 +304,8 @@ static bool execute_member(struct group *g, struct resp_op *op)
 		resp_view_settle(&g->view);
 	if (op->now == 0)
 		op->now = resp_view_instant(&g->view);
-	switch (op->events->run ? op->events->run(op, &g->view) : resp_view_run(&g->view, op)) {
+	enum resp_progress progress = op->events->run ? op->events->run(op, &g->view) : resp_view_run(&g->view, op);
+	switch (progress) {
 	case PROGRESS_WAITS:
 		if (resp_view_waits(&g->view))
 			break;

@@ -310,6 +310,17 @@ static void an_empty_node_takes_only_one_first_map(void **state)
 	cluster_free(c);
 }
 
+static void an_empty_node_stays_out_of_a_cluster_below_the_lowest_level(void **state)
+{
+	struct cluster *c = cluster_make(3);
+	start_node(c, 0, NULL);
+	struct map_desc old = c->map;
+	old.feature_level = LEVEL_LOWEST - 1;
+	tell(c, 1, 0, &(struct msg){.opcode = OP_MAP_PUSH, .id = 5, .map = {.have_epoch = 1, .map = &old}});
+	assert_int_equal(c->saves, 0);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -330,6 +341,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_was_removed_has_nothing_left_to_propose),
 		cmocka_unit_test(a_node_whose_own_formation_failed_answers_the_next_one),
 		cmocka_unit_test(an_empty_node_takes_only_one_first_map),
+		cmocka_unit_test(an_empty_node_stays_out_of_a_cluster_below_the_lowest_level),
 	};
 	return test_run("core_peers", tests);
 }

@@ -270,6 +270,7 @@ static void a_stranger_among_the_nodes_is_refused(void **state)
 			    .hello = {.kind = HELLO_PEER,
 				      .proto_min = PROTO_VERSION_MIN,
 				      .proto_max = PROTO_VERSION_MAX,
+				      .features = UINT32_MAX,
 				      .cluster.bytes = {1, 2, 3},
 				      .node.bytes = {4, 5, 6},
 				      .incarnation = 1,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "base/rng.h"
 #include "replication/cluster/cluster_limits.h"
 #include "replication/cluster/driver.h"
@@ -41,6 +42,7 @@ static void bed_init(struct bed *b, uint32_t count, uint32_t full, uint32_t zone
 	struct map_desc desc = {.cluster = {{9}},
 				.epoch = 1,
 				.partitions = PARTITIONS,
+				.feature_level = LEVEL_ADOPTED,
 				.replicas = REPLICAS,
 				.node_count = full,
 				.nodes = b->nodes,
@@ -522,7 +524,7 @@ static void whatever_happens_maps_follow_the_rules_and_an_end_is_reached(void **
 
 static void more_partitions_move_at_a_time_in_a_larger_map(void **state)
 {
-	struct map_desc map = {.partitions = PARTITIONS_DEFAULT, .node_count = 4};
+	struct map_desc map = {.partitions = PARTITIONS_DEFAULT, .feature_level = LEVEL_ADOPTED, .node_count = 4};
 	assert_int_equal(driver_moves_max(&map), MOVES_WIDE_MAX);
 	map.partitions = PARTITIONS_MIN;
 	assert_int_equal(driver_moves_max(&map), MOVES_NARROW_MAX);

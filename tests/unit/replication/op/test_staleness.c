@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "replication/node_core.h"
 #include "replication/op/hints.h"
 #include "replication/op/op.h"
@@ -35,6 +36,7 @@ static void bed_init(struct bed *b, uint64_t incarnation)
 	struct map_desc map = {.cluster = {{9}},
 			       .epoch = 1,
 			       .partitions = 16,
+			       .feature_level = LEVEL_ADOPTED,
 			       .replicas = NODES,
 			       .node_count = NODES,
 			       .nodes = nodes,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "replication/core/core.h"
 #include "replication/hello.h"
 #include "replication/node_core.h"
@@ -23,6 +24,7 @@ struct bed {
 	struct msg_heartbeat own;  /* the last that was not for a further lane */
 };
 
+static const uint64_t FEATURES = (1u << LEVEL_ADOPTED) - 1;
 static const usec_t WALL_START_US = 1700000000ull * USEC_PER_SEC;
 
 static struct uuid identity(node_id node) { return (struct uuid){{(uint8_t)(node + 1)}}; }
@@ -43,6 +45,7 @@ static void bed_init(struct bed *b)
 	struct map_desc map = {.cluster = {{9}},
 			       .epoch = 1,
 			       .partitions = 16,
+			       .feature_level = LEVEL_ADOPTED,
 			       .replicas = 3,
 			       .node_count = 3,
 			       .nodes = nodes,
@@ -562,6 +565,7 @@ static void a_removed_node_is_no_peer_and_one_that_leaves_is(void **state)
 static enum kv_status admit(struct bed *b, node_id node, uint64_t incarnation, uint64_t nonce, struct error *err)
 {
 	struct msg_hello hello = {.kind = HELLO_PEER,
+				  .features = FEATURES,
 				  .cluster = {{9}},
 				  .node = identity(node),
 				  .index = node,
@@ -582,7 +586,8 @@ static void an_older_or_doubled_identity_is_refused(void **state)
 	assert_non_null(strstr(err.message, "the data directory is outdated or a copy"));
 	assert_int_equal(admit(&b, 1, 6, 80, &err), KV_OK);
 	assert_int_equal(admit(&b, 7, 1, 1, &err), KV_IDENTITY); /* unknown, or removed */
-	struct msg_hello other = {.kind = HELLO_PEER, .cluster = {{8}}, .node = identity(1), .incarnation = 9};
+	struct msg_hello other = {
+		.kind = HELLO_PEER, .features = FEATURES, .cluster = {{8}}, .node = identity(1), .incarnation = 9};
 	assert_int_equal(hello_admit(b.core, &other, &err), KV_WRONG_CLUSTER);
 	bed_release(&b);
 }
@@ -592,8 +597,12 @@ static void a_node_has_its_own_number_or_none(void **state)
 	struct bed b;
 	struct error err;
 	bed_init(&b);
-	struct msg_hello hello = {
-		.kind = HELLO_PEER, .cluster = {{9}}, .node = identity(1), .index = 2, .incarnation = 1};
+	struct msg_hello hello = {.kind = HELLO_PEER,
+				  .features = FEATURES,
+				  .cluster = {{9}},
+				  .node = identity(1),
+				  .index = 2,
+				  .incarnation = 1};
 	assert_int_equal(hello_admit(b.core, &hello, &err), KV_DENIED); /* it would speak for node 2 */
 	assert_non_null(strstr(err.message, "has index 1 in the cluster, not 2"));
 	hello.cluster = (struct uuid){0};
@@ -610,6 +619,7 @@ static void who_is_only_in_a_newer_map_may_bring_it(void **state)
 	struct error err;
 	bed_init(&b);
 	struct msg_hello hello = {.kind = HELLO_PEER,
+				  .features = FEATURES,
 				  .cluster = {{9}},
 				  .node = identity(7),
 				  .index = 7,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
 #include "replication/node_core.h"
@@ -37,6 +38,7 @@ static struct bed bed_make(void)
 	struct map_desc map = {.cluster = {{9}},
 			       .epoch = 1,
 			       .partitions = 16,
+			       .feature_level = LEVEL_ADOPTED,
 			       .replicas = 3,
 			       .node_count = COUNT,
 			       .nodes = nodes,
