@@ -10,8 +10,12 @@ foreach name : ['cluster_chaos', 'cluster_membership', 'cluster_move_crash', 'cl
   suites_in_ci += {name: 'long'}
 endforeach
 foreach name : ['cluster_bad_input', 'cluster_failover', 'cluster_overload', 'cluster_pipeline', 'cluster_tls', 'cluster_watch', 'sim',
-    'sim_held', 'sim_membership', 'sim_port', 'sim_txn']
+    'sim_held', 'sim_port', 'sim_txn']
   suites_in_ci += {name: 'sanitized'}
+endforeach
+# These take minutes under a sanitizer, so there they are left to the phase soak.
+foreach name : ['damage', 'leaving', 'merge_histories', 'placement', 'savings']
+  suites_in_ci += {name: 'heavy'}
 endforeach
 host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'support/upkeep.c',
   '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c',

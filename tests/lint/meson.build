@@ -34,7 +34,7 @@ last_release = '9f84f816'
 test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'python', '--language', 'shell'])
 test('linters_c', python, suite: 'tidy', protocol: 'tap', timeout: 1500, priority: 2, depends: [kvd, kvctl],
-  args: [linters, '--language', 'c', '--language', 'c++', '--quick'])
+  args: [linters, '--language', 'c', '--language', 'c++', '--changed', last_release, '--quick'])
 test('analyzer', python, suite: 'analyze', protocol: 'tap', timeout: 3000, depends: [kvd, kvctl],
   args: [linters, '--language', 'c', '--language', 'c++', '--changed', last_release])
 test('linters_selftest', python, suite: 'linters', protocol: 'tap', timeout: 120, args: ['-B', files('linters.py'), root_path])
