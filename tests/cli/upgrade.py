@@ -37,9 +37,9 @@ def wait_for_state(ctl, expected):
 
 def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     ctl.must('put', 'before', 'value', '-c', 'strong')
-    equal(state(ctl), ('final', 11, [11, 11, 11]))
+    equal(state(ctl), ('final', 12, [12, 12, 12]))
     upgrade(ctl, 'n1')
-    wait_for_state(ctl, ('rolling', 11, [12, 11, 11]))
+    wait_for_state(ctl, ('rolling', 12, [13, 12, 12]))
     contains(ctl.must('upgrade', 'status').decode(), 'only some nodes support a higher feature level')
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
     contains(found['versions.mixed'], 'n1 runs version next, but n2 runs version ')
@@ -54,26 +54,26 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
 def a_node_may_go_back_before_the_end(ctl):
     ctl.kill('n1')
     ctl.start('n1')
-    wait_for_state(ctl, ('final', 11, [11, 11, 11]))
+    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
 def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     for node in 'n1', 'n2', 'n3':
         upgrade(ctl, node)
-    wait_for_state(ctl, ('ready', 11, [12, 12, 12]))
+    wait_for_state(ctl, ('ready', 12, [13, 13, 13]))
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 11 to 12;')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 12 to 13;')
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
-    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
+    wait_for_state(ctl, ('final', 13, [13, 13, 13]))
     contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'nothing: the cluster uses the highest feature level')
     ctl.kill('n3')
     code, _, talk = ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)
     equal(code != 0, True)
-    contains(talk, 'finalized at feature level 12')
+    contains(talk, 'finalized at feature level 13')
     start_next(ctl, 'n3')
-    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
+    wait_for_state(ctl, ('final', 13, [13, 13, 13]))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
