@@ -421,7 +421,8 @@ static void open_client(void)
 {
 	client = setup_open(setup_config(setup_number("zoned") ? "z0" : NULL));
 	for (uint32_t i = 0; setup_number("warm") && i < WARM_UP_GETS; i++)
-		(void)kv_get(client, NULL, kv_slice_of(&i, sizeof i), NULL, NULL);
+		(void)kv_get(client, &(struct kv_options){sizeof(struct kv_options), .level = KV_LEVEL_EVENTUAL},
+			     kv_slice_of(&i, sizeof i), NULL, NULL);
 }
 
 static void set_up(struct job *jobs, uint32_t count)

@@ -235,13 +235,14 @@ void load_run_for(usec_t us)
 static void open_clients(void)
 {
 	static const char *const zones[] = {"z0", "z1", "z2"};
+	const struct kv_options eventual = {sizeof eventual, .level = KV_LEVEL_EVENTUAL};
 	for (uint32_t i = 0; i < load.client_count; i++) {
 		load.clients[i] =
 			open_client(load.base, setup_number("zoned") ? zones[i % ARRAY_SIZE(zones)] : NULL);
 
 		for (struct call call = {0}; setup_number("warm") && call.key < WARM_UP_GETS; call.key++)
-			setup_need(kv_get_async(load.clients[i], NULL, call_key(&call, "none"), on_ignored, NULL,
-						&call.error),
+			setup_need(kv_get_async(load.clients[i], &eventual, call_key(&call, "none"), on_ignored,
+						NULL, &call.error),
 				   &call.error);
 	}
 	load_run_for(USEC_PER_SEC);
