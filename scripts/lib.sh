@@ -118,9 +118,10 @@ fill_gcc_home() {
 	add_to_gcc_home gcc "$1gcc$2 $3"
 }
 
+# It does not ask for g++, since apt takes a name with a + for a pattern if no package has it.
 apt_has_gcc() {
 	command -v apt-get >/dev/null 2>&1 || return 1
-	as_root apt-get -o DPkg::Lock::Timeout=600 update -qq >&2 && apt-get install -s "g++-$GCC_VERSION" >/dev/null 2>&1
+	as_root apt-get -o DPkg::Lock::Timeout=600 update -qq >&2 && apt-get install -s "gcc-$GCC_VERSION" >/dev/null 2>&1
 }
 
 # The compiler of conda-forge expects a C library of its own. These specs make it use the system's, in Debian's folders. Only a program
