@@ -57,7 +57,10 @@ static const char *next_line(struct shell *s)
 		return NULL;
 	s->has_zero_byte = strlen(s->line) < (size_t)size;
 	s->line[strcspn(s->line, "\n")] = '\0';
-	return s->line;
+
+	static const char byte_order_mark[] = "\xef\xbb\xbf";
+	size_t mark_size = sizeof byte_order_mark - 1;
+	return strncmp(s->line, byte_order_mark, mark_size) == 0 ? s->line + mark_size : s->line;
 }
 
 /** What was left open or broken by the line before is not the next one's concern. */

@@ -382,7 +382,7 @@ void ctl_advise_of_level(const struct ctl *ctl, const struct kv_error *err)
 	told = true;
 	ctl_say(ctl,
 		"to do without a quorum, and risk stale reads and lost writes, pass -c eventual or set KVCTL_CONSISTENCY=eventual. "
-		"For all clients, run kvctl bucket set NAME -c eventual, or if the bucket has no name, kvctl bucket create NAME --number %u -c eventual",
+		"For all clients, once there is a quorum again, run kvctl bucket set NAME -c eventual, or if the bucket has no name, kvctl bucket create NAME --number %u -c eventual",
 		ctl->args.bucket);
 }
 

@@ -142,6 +142,7 @@ def a_script_stops_at_a_failed_write(c):
         contains(refusal(c, 'shell', code=code, stdin=script), 'stopped at line 1')
         equal(c.must('get', 'original'), b'1')
     equal((c.run('shell', '--keep-going', stdin=script)[0], c.run('get', 'original')[0]), (2, 3))
+    equal(c.must('shell', stdin=b'\xef\xbb\xbfput saved 1\nget saved\n')[-2:].strip(), b'1')  # a byte order mark
 
 
 def a_receipt_has_the_request_id(c):

@@ -110,6 +110,8 @@ def flushall_empties_every_database_or_none(c):
         for database, write in [(0, ['SET', 'a', 1]), (1, ['SET', 'a', 1]),
                                 (2, ['EVAL', "redis.call('INCR', 'a')", 0])]:
             r.pipeline([['SELECT', database], write])
+        equal(r.pipeline([['SELECT', 3], ['DEL', 'none'], ['EXPIRE', 'none', 5], ['HDEL', 'none', 'f']])[1:],
+              [':0'] * 3)
         for database in 0, 3:
             contains(r.pipeline([['SELECT', database], ['FLUSHALL']])[1], 'nothing was deleted: database 3')
         equal(sizes(), [':1'] * 5)

@@ -6,8 +6,8 @@
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
 	{#name, cmd_collection, arity, (keys) != COLL_ONE,                                                         \
-	 ((flags) & COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_TRANSACTS : 0) |            \
-		 ((flags) & COLL_SUBCOMMAND ? RESP_SUBCOMMAND : 0)},
+	 ((flags) & COLL_WRITES ? RESP_WRITE : RESP_READ) | ((flags) & COLL_SHRINKS ? RESP_ADDS_NONE : 0) |        \
+		 ((keys) != COLL_ONE ? RESP_TRANSACTS : 0) | ((flags) & COLL_SUBCOMMAND ? RESP_SUBCOMMAND : 0)},
 const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 

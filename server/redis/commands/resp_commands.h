@@ -18,7 +18,7 @@
 	X("set",            cmd_set,        -3,  0, RESP_WRITE) \
 	X("evalsha",        cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
 	X("eval",           cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT) \
-	X("del",            cmd_del,        -2,  1, RESP_WRITE | RESP_DELETES) \
+	X("del",            cmd_del,        -2,  1, RESP_WRITE | RESP_ADDS_NONE | RESP_DELETES) \
 	X("incr",           cmd_incr,        2,  0, RESP_WRITE) \
 	X("incrby",         cmd_incrby,      3,  0, RESP_WRITE) \
 	X("decr",           cmd_decr,        2,  0, RESP_WRITE) \
@@ -33,26 +33,26 @@
 	X("setex",          cmd_setex,       4,  0, RESP_WRITE) \
 	X("psetex",         cmd_psetex,      4,  0, RESP_WRITE) \
 	X("getset",         cmd_getset,      3,  0, RESP_WRITE) \
-	X("getdel",         cmd_getdel,      2,  0, RESP_WRITE) \
-	X("getex",          cmd_getex,      -2,  0, RESP_WRITE) \
-	X("delifeq",        cmd_delifeq,     3,  0, RESP_WRITE) \
+	X("getdel",         cmd_getdel,      2,  0, RESP_WRITE | RESP_ADDS_NONE) \
+	X("getex",          cmd_getex,      -2,  0, RESP_WRITE | RESP_ADDS_NONE) \
+	X("delifeq",        cmd_delifeq,     3,  0, RESP_WRITE | RESP_ADDS_NONE) \
 	X("append",         cmd_append,      3,  0, RESP_WRITE) \
 	X("strlen",         cmd_strlen,      2,  0, RESP_READ) \
 	X("getrange",       cmd_getrange,    4,  0, RESP_READ) \
 	X("setrange",       cmd_setrange,    4,  0, RESP_WRITE) \
-	X("unlink",         cmd_del,        -2,  1, RESP_WRITE | RESP_DELETES) \
+	X("unlink",         cmd_del,        -2,  1, RESP_WRITE | RESP_ADDS_NONE | RESP_DELETES) \
 	X("exists",         cmd_exists,     -2,  1, RESP_READ) \
 	X("touch",          cmd_exists,      -2,  1, RESP_READ) \
 	X("type",           cmd_type,        2,  0, RESP_READ) \
-	X("expire",         cmd_expire,     -3,  0, RESP_WRITE) \
-	X("pexpire",        cmd_pexpire,    -3,  0, RESP_WRITE) \
-	X("expireat",       cmd_expireat,   -3,  0, RESP_WRITE) \
-	X("pexpireat",      cmd_pexpireat,  -3,  0, RESP_WRITE) \
+	X("expire",         cmd_expire,     -3,  0, RESP_WRITE | RESP_ADDS_NONE) \
+	X("pexpire",        cmd_pexpire,    -3,  0, RESP_WRITE | RESP_ADDS_NONE) \
+	X("expireat",       cmd_expireat,   -3,  0, RESP_WRITE | RESP_ADDS_NONE) \
+	X("pexpireat",      cmd_pexpireat,  -3,  0, RESP_WRITE | RESP_ADDS_NONE) \
 	X("ttl",            cmd_ttl,         2,  0, RESP_READ) \
 	X("pttl",           cmd_pttl,        2,  0, RESP_READ) \
 	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
-	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
+	X("persist",        cmd_persist,     2,  0, RESP_WRITE | RESP_ADDS_NONE) \
 	X("xread",          cmd_xread,      -4,  1, RESP_READ | RESP_TRANSACTS | RESP_BLOCKS | RESP_ALONE) \
 	X("xreadgroup",     cmd_xreadgroup, -7,  1, RESP_BLOCKING_POP) \
 	X("blpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \

@@ -78,9 +78,11 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 		return resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
 	if ((flags & (RESP_TRANSACTS | RESP_WRITE | RESP_SCRIPT)) == (RESP_TRANSACTS | RESP_WRITE))
 		return resp_naming_is_due(s, s->bucket.number, s->in_multi ? NEED_ORDER : NEED_WRITE_LOCKS);
-	if (is_strong_write(call))
-		return resp_naming_is_due(s, s->bucket.number,
-					  writes_several_keys(call) ? NEED_WRITE_LOCKS : NEED_ORDER);
+	if (is_strong_write(call) && writes_several_keys(call))
+		return resp_naming_is_due(s, s->bucket.number, NEED_WRITE_LOCKS);
+	/* The name lets FLUSHALL empty the bucket, and a command that stores nothing gives it no right to. */
+	if (is_strong_write(call) && !(flags & RESP_ADDS_NONE))
+		return resp_naming_is_due(s, s->bucket.number, NEED_ORDER);
 	uint32_t at = resp_command_first_key(call->command);
 	return (flags & RESP_WRITE) && call->command->key_step == 0 && at < call->argc &&
 	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[at])) &&

@@ -30,6 +30,7 @@ enum resp_command_flag {
 	RESP_PATTERNS = 1 << 19,   /* is about patterns of channels */
 	RESP_BLOCKS = 1 << 20,     /* may wait for its keys: see resp_block.h */
 	RESP_SUBCOMMAND = 1 << 21, /* its key follows a subcommand */
+	RESP_ADDS_NONE = 1 << 22,  /* a write that cannot create a key */
 	RESP_DELETES = 1 << 27,    /* deletes its arguments, and replies how many existed */
 	RESP_WRAPS = 1 << 28,      /* its function turns the call into that of another command, before any check */
 	RESP_MONITORS = 1 << 29,   /* a Sentinel has it, as it has those with RESP_GUEST or RESP_SUBSCRIBED */
