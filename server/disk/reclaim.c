@@ -213,7 +213,7 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 	double rows = (double)space->entries * (double)space->first_size / (double)space->file_size;
 	const struct rewrite merge = {.step_size = space->step_size,
 				      .output_size = MIN(space->file_size, MERGE_STEPS * space->step_size)};
-	if ((double)probes < PROBES_PER_ROW * rows || !fits(space, merge, facts))
+	if ((double)probes < (double)PROBES_PER_ROW * rows || !fits(space, merge, facts))
 		return false;
 	seen->probes = 0;
 	return true;
