@@ -118,6 +118,7 @@ static void start(struct alone *a)
 			       .config_epochs = epochs,
 			       .voter_count = 1};
 	struct core_config config = {.seed = 1,
+				     .features = (1u << LEVEL_ADOPTED) - 1,
 				     .shard_count = 1,
 				     .node = node.uuid,
 				     .incarnation = 1,

@@ -115,8 +115,12 @@ static void rules_about_nodes(void **state)
 	survey.without_majority = 12;
 	assert_found("quorum.lost", DOCTOR_CRITICAL, "cluster", "12 of 64 partitions have no quorum",
 		     "all nodes are running");
-	nodes[1] = (struct doctor_node){
-		.name = "n2", .error = "UNAVAILABLE", .normal = true, .weight = 100, .partitions = 64};
+	nodes[1] = (struct doctor_node){.name = "n2",
+					.peer_address = "10.0.0.2:7101",
+					.error = "UNAVAILABLE",
+					.normal = true,
+					.weight = 100,
+					.partitions = 64};
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl node replace n2 ADDRESS");
 	nodes[1] = (struct doctor_node){
@@ -125,10 +129,14 @@ static void rules_about_nodes(void **state)
 		"node.down", DOCTOR_WARNING, "n2",
 		"the process at n2's address does not have that node's data and is not a member of the cluster",
 		"kvctl node replace n2 h:7101");
-	nodes[1] = (struct doctor_node){.name = "n2", .error = "UNAVAILABLE", .weight = 100}; /* joins, or leaves */
+	nodes[1] = (struct doctor_node){.name = "n2",
+					.peer_address = "10.0.0.2:7101",
+					.error = "UNAVAILABLE",
+					.weight = 100}; /* joins, or leaves */
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl node remove n2 --gone, then kvctl cluster commit");
-	nodes[1] = (struct doctor_node){.name = "n2", .error = "UNAVAILABLE", .staged = true};
+	nodes[1] = (struct doctor_node){
+		.name = "n2", .peer_address = "10.0.0.2:7101", .error = "UNAVAILABLE", .staged = true};
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl cluster discard");
 	nodes[1].ready = false;

@@ -44,6 +44,7 @@ static void bed_init(struct bed *b, uint64_t incarnation)
 			       .config_epochs = epochs,
 			       .voter_count = 1};
 	struct core_config config = {.seed = 1,
+				     .features = (1u << LEVEL_ADOPTED) - 1,
 				     .shard_count = 2,
 				     .node = identity(0),
 				     .incarnation = incarnation,

@@ -52,8 +52,13 @@ static void bed_init(struct bed *b)
 			       .rows = rows,
 			       .config_epochs = epochs,
 			       .voter_count = 1};
-	struct core_config config = {
-		.seed = 1, .shard_count = 1, .node = identity(0), .incarnation = 1, .boot_nonce = 1, .map = &map};
+	struct core_config config = {.seed = 1,
+				     .features = FEATURES,
+				     .shard_count = 1,
+				     .node = identity(0),
+				     .incarnation = 1,
+				     .boot_nonce = 1,
+				     .map = &map};
 	*b = (struct bed){.now = {.mono_us = USEC_PER_SEC, .wall_us = WALL_START_US}};
 	actions_init(&b->out);
 	b->core = node_core_new(&config);

@@ -45,8 +45,13 @@ static struct bed bed_make(void)
 			       .rows = rows,
 			       .config_epochs = epochs,
 			       .voter_count = 1};
-	struct core_config config = {
-		.seed = 1, .shard_count = 1, .node = {{OWN + 1}}, .incarnation = 1, .boot_nonce = 1, .map = &map};
+	struct core_config config = {.seed = 1,
+				     .features = (1u << LEVEL_ADOPTED) - 1,
+				     .shard_count = 1,
+				     .node = {{OWN + 1}},
+				     .incarnation = 1,
+				     .boot_nonce = 1,
+				     .map = &map};
 	actions_init(&b.out);
 	b.core = node_core_new(&config);
 	node_core_start(b.core, (struct moment){USEC_PER_SEC, 1700000000ull * USEC_PER_SEC}, &b.out);
