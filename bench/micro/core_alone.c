@@ -110,7 +110,7 @@ static void start(struct alone *a)
 			       .cluster.bytes = {1},
 			       .epoch = 1,
 			       .partitions = PARTITIONS,
-			       .feature_level = LEVEL_ADOPTED,
+			       .feature_level = LEVEL_HIGHEST,
 			       .replicas = 1,
 			       .node_count = 1,
 			       .nodes = &node,
@@ -118,7 +118,7 @@ static void start(struct alone *a)
 			       .config_epochs = epochs,
 			       .voter_count = 1};
 	struct core_config config = {.seed = 1,
-				     .features = (1u << LEVEL_ADOPTED) - 1,
+				     .features = (1u << LEVEL_HIGHEST) - 1,
 				     .shard_count = 1,
 				     .node = node.uuid,
 				     .incarnation = 1,

@@ -10,6 +10,10 @@
 
 #define LEVEL_LOWEST  11 /* that of the release before this one, and the lowest at which a cluster runs */
 #define LEVEL_ADOPTED 12 /* no earlier release runs; it brings nothing else */
+#define LEVEL_HIGHEST 13 /* that of this release, at which a new cluster runs */
+
+#define FEATURE_LOCK_JOURNAL 13 /* a lock is a promise in a journal, and the Redis port reuses its transaction records */
+#define FEATURE_FIELD_EXPIRY 13 /* the fields of a hash can expire */
 
 /** The level at which a map that was written at STORED runs. Every node applies the same rule, so they need no agreement. */
 static inline uint64_t feature_level_raised(uint64_t stored)

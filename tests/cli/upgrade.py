@@ -63,7 +63,7 @@ def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
         upgrade(ctl, node)
     wait_for_state(ctl, ('ready', 12, [13, 13, 13]))
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 12 to 13;')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 13 to 14;')
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
     wait_for_state(ctl, ('final', 13, [13, 13, 13]))
@@ -71,7 +71,7 @@ def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     ctl.kill('n3')
     code, _, talk = ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)
     equal(code != 0, True)
-    contains(talk, 'finalized at feature level 13')
+    contains(talk, 'finalized at feature level 14')
     start_next(ctl, 'n3')
     wait_for_state(ctl, ('final', 13, [13, 13, 13]))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')

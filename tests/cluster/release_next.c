@@ -7,5 +7,5 @@ const struct release release = {
 	.version = "next",
 	.proto_min = PROTO_VERSION_MIN,
 	.proto_max = PROTO_VERSION_MAX + 1,
-	.feature_level = 13,
+	.feature_level = 14,
 };

@@ -36,7 +36,7 @@ def a_later_feature_level_is_refused_by_each_tool(kvctl, kvd, kvd_next, _):
         config = pathlib.Path(c.path('n1.yaml'))
         config.write_text(json.dumps({'node': {'data_dir': str(c.data('n1'))}}))
         salvage = ['--salvage', c.data('n1'), c.path('out')]
-        reason = 'finalized at feature level 13'
+        reason = 'finalized at feature level 14'
 
         c.environment['KVD'] = os.path.abspath(kvd)
         assert_refuses(c, salvage, reason)

@@ -348,7 +348,7 @@ struct map_desc host_map(uint32_t count, uint32_t stride, struct map_node *nodes
 				 .rows = rows,
 				 .config_epochs = epochs,
 				 .voter_count = 1,
-				 .feature_level = LEVEL_ADOPTED};
+				 .feature_level = LEVEL_HIGHEST};
 }
 
 struct core_config host_config(node_id index, uint64_t incarnation, const struct map_desc *map)

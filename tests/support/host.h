@@ -14,7 +14,7 @@
 #include "replication/node_core.h"
 #include "storage/row_read.h"
 
-#define HOST_FEATURES ((UINT64_C(1) << LEVEL_ADOPTED) - 1) /* all levels of this release */
+#define HOST_FEATURES ((UINT64_C(1) << LEVEL_HIGHEST) - 1) /* all levels of this release */
 
 /* ---- the disk ---- */
 

@@ -22,7 +22,7 @@
 #define SIM_KEYS_MAX    5u
 #define SIM_REGIONS     3u
 #define SIM_SKIPS_MAX   32u
-#define SIM_FEATURES    4095u /* what every node can do: all levels up to 12 */
+#define SIM_FEATURES    8191u /* what every node can do: all levels up to 13 */
 
 /* Classes of what makes a run hard, by the names that --without takes. */
 #define SIM_CLASSES(X)                                                                                             \

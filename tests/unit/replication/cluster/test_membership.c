@@ -644,13 +644,13 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 		assert_int_equal(change_apply(&draft, &told, &err), CHANGE_NOTHING);
 	}
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "supports feature level 13, but others support 14"));
-	assert_int_equal(draft.desc.feature_level, LEVEL_ADOPTED);
+	assert_non_null(strstr(err.message, "supports feature level 14, but others support 15"));
+	assert_int_equal(draft.desc.feature_level, LEVEL_HIGHEST);
 	struct change_order told = {
 		.kind = CHANGE_ADDRESS, .node = 1, .live = live, .features = HOST_FEATURES * 4 + 3};
 	assert_int_equal(change_apply(&draft, &told, &err), CHANGE_DRAFTED);
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_DRAFTED);
-	assert_int_equal(draft.desc.feature_level, LEVEL_ADOPTED + 2);
+	assert_int_equal(draft.desc.feature_level, LEVEL_HIGHEST + 2);
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_NOTHING);
 
 	draft.desc.epoch++;
