@@ -4,6 +4,7 @@
 
 ROOT=$(cd "$(dirname "$0")/.." && pwd)
 
+VALKEY_VERSION=9.1
 GCC_VERSION=16
 GCC_HOME=$ROOT/build-gcc
 # Without the dependencies of these, so that no library or header of conda-forge comes before the system's.
@@ -182,16 +183,26 @@ unpack_from_debian() (
 		dpkg-deb --fsys-tarfile "$package"_*.deb | tar x "./usr/bin/$program" && rm -r lists "$package"_*.deb
 )
 
-# The Redis port is compared with Redis 7.0, byte for byte. Where another version is installed, this unpacks the server of Debian 12,
-# and puts it first in PATH.
-need_redis_7() {
-	! redis-check-rdb --version 2>/dev/null | grep -q ' 7\.0\.' && command -v apt-get >/dev/null 2>&1 || return 0
-	home=$ROOT/build-test/redis-7
-	export PATH="$home/usr/bin:$PATH"
-	! [ -x "$home/usr/bin/redis-check-rdb" ] || return 0
-	say "unpacking Redis 7.0"
-	unpack_from_debian bookworm redis-tools redis-check-rdb "$home" >&2 ||
-		say "cannot get redis-tools of Debian 12, so the comparisons with Redis will be skipped"
+# fetch_valkey DIRECTORY [OPTION...]: puts valkey-server from conda-forge into DIRECTORY/bin, with these options of micromamba. It is alone
+# there, because the package also has programs with the names of Redis's.
+fetch_valkey() (
+	home=$1
+	shift
+	! [ -x "$home/bin/valkey-server" ] || return 0
+	if quietly "installing Valkey $VALKEY_VERSION from conda-forge" micromamba create -y -p "$home/conda" "$@" \
+		--override-channels -c conda-forge "valkey-server=$VALKEY_VERSION"; then
+		mkdir -p "$home/bin"
+		ln -sf ../conda/bin/valkey-server "$home/bin"
+	else
+		say "micromamba is missing or cannot get Valkey $VALKEY_VERSION, so the comparisons with it cannot run"
+	fi
+)
+
+# The Redis port is compared with that version of Valkey, byte for byte.
+need_valkey() {
+	! valkey-server --version 2>/dev/null | grep -qF " v=$VALKEY_VERSION." || return 0
+	fetch_valkey "$ROOT/build-test/valkey-$VALKEY_VERSION"
+	export PATH="$ROOT/build-test/valkey-$VALKEY_VERSION/bin:$PATH"
 }
 
 # Configures build directory $1 with $COMPILER (gcc by default) and the meson options that follow; again with others applies

@@ -33,7 +33,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the phases compat, cost and compare build the last release
-      - uses: mamba-org/setup-micromamba@v3 # for GCC 16, which Debian 12 lacks
+      - uses: mamba-org/setup-micromamba@v3 # for GCC 16 and Valkey, which Debian 12 lacks
         with:
           init-shell: none
       - uses: actions/setup-node@v5

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Numbers as decimal text, read and written exactly as Redis 7 does, so that counters behave alike in both.
+ * Numbers as decimal text, read and written as Valkey does, so that counters behave alike in both.
  *
  * The functions are pure as long as the program keeps the C locale and the default rounding mode. Floats are the
  * platform's long double, so the last digits of a sum can differ between architectures.
@@ -30,7 +30,7 @@ MUST_USE bool decimal_parse_bound(struct slice text, double *ret);
 
 #define DECIMAL_DOUBLE_SIZE 32u
 
-/** Writes VALUE, which is not NaN, into TEXT with 17 significant digits, or as "inf" or "-inf". */
+/** Writes VALUE, which is not NaN, into TEXT with the fewest digits that read back as VALUE, or as "inf" or "-inf". */
 struct slice decimal_format_double(double value, char text[DECIMAL_DOUBLE_SIZE]);
 
 #endif

@@ -121,18 +121,33 @@ static struct bits bits_of(struct slice bitmap, int64_t first, int64_t last, boo
 
 static bool starts_with_word(struct bits b) { return b.from % BYTE_BITS == 0 && b.from + WORD_BITS <= b.to; }
 
+/** The optional arguments FIRST, LAST and BYTE or BIT. */
+struct bit_range {
+	int64_t first, last;
+	bool in_bits;
+};
+
+static bool parse_range(struct coll_call *call, uint32_t at, struct bit_range *ret)
+{
+	uint32_t count = call->argc - at;
+	*ret = (struct bit_range){.last = -1};
+	if (count > 3)
+		return coll_fail(call, REASON_SYNTAX);
+	return (count < 1 || coll_integer(call, at, &ret->first)) &&
+	       (count < 3 || coll_either(call, at + 2, "byte", "bit", &ret->in_bits)) &&
+	       (count < 2 || coll_integer(call, at + 1, &ret->last));
+}
+
 void coll_bitcount(struct coll_call *call)
 {
 	struct slice bitmap;
-	int64_t first = 0, last = -1, count = 0;
-	bool in_bits = false;
-	if (open_string(call, 0, &bitmap) && call->keys->exists && call->argc > 2 &&
-	    (call->argc == 3 || call->argc > 5 || !coll_integer(call, 2, &first) || !coll_integer(call, 3, &last)))
-		coll_fail(call, REASON_SYNTAX);
-	bool is_empty = !call->keys->exists || (first < 0 && last < first);
-	if (call->failed || (!is_empty && call->argc == 5 && !coll_either(call, 4, "byte", "bit", &in_bits)))
+	struct bit_range r;
+	if (!parse_range(call, 2, &r) || !open_string(call, 0, &bitmap))
 		return;
-	for (struct bits b = bits_of(bitmap, first, last, in_bits); !is_empty && b.from < b.to;) {
+
+	int64_t count = 0;
+	bool is_empty = r.first < 0 && r.last < r.first;
+	for (struct bits b = bits_of(bitmap, r.first, r.last, r.in_bits); !is_empty && b.from < b.to;) {
 		bool is_word = starts_with_word(b);
 		count += is_word ? __builtin_popcountll(load_le64(bitmap.data + b.from / BYTE_BITS))
 				 : bit_at(bitmap, b.from);
@@ -144,23 +159,18 @@ void coll_bitcount(struct coll_call *call)
 void coll_bitpos(struct coll_call *call)
 {
 	struct slice bitmap;
-	int64_t bit = 0, first = 0, last = -1;
-	bool in_bits = false, has_last = call->argc > 4;
+	struct bit_range r;
+	int64_t bit = 0;
+	bool has_last = call->argc > 4;
 	if (coll_integer(call, 2, &bit) && bit != 0 && bit != 1)
 		coll_fail(call, "The bit argument must be 1 or 0.");
-	if (call->failed || !open_string(call, 0, &bitmap))
+	if (call->failed || !parse_range(call, 3, &r) || !open_string(call, 0, &bitmap))
 		return;
 	if (!call->keys->exists) {
 		resp_reply_integer(call->out, bit ? -1 : 0);
 		return;
 	}
-	if (call->argc > 6 || (call->argc > 3 && !coll_integer(call, 3, &first)) ||
-	    (call->argc == 6 && !coll_either(call, 5, "byte", "bit", &in_bits)) ||
-	    (has_last && !coll_integer(call, 4, &last))) {
-		coll_fail(call, REASON_SYNTAX);
-		return;
-	}
-	struct bits b = bits_of(bitmap, first, last, in_bits);
+	struct bits b = bits_of(bitmap, r.first, r.last, r.in_bits);
 	bool finds_padding = b.from < b.to && !bit && !has_last;
 	while (b.from < b.to && bit_at(bitmap, b.from) != bit) {
 		bool skips_word = starts_with_word(b) &&

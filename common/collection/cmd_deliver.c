@@ -60,11 +60,12 @@ static bool check_source(struct coll_call *call, struct group_delivery *d, uint3
 		return coll_fail_as(call, FAILURE_NO_GROUP,
 				    STREAM_NO_KEY_OR_GROUP " in XREADGROUP with GROUP option", RESP_QUOTE(name),
 				    RESP_QUOTE(d->consumer.group));
-	if (coll_arg_is(call, at, "$"))
+	if (coll_arg_is(call, at, "$") || coll_arg_is(call, at, "+"))
 		return coll_fail(call,
-				 "The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+				 "The %c ID is meaningless in the context of XREADGROUP: you want to read the "
 				 "history of this consumer by specifying a proper ID, or use the > ID to get new "
-				 "messages. The $ ID would just return an empty result set.");
+				 "messages. The %c ID would just return an empty result set.",
+				 call->argv[at].data[0], call->argv[at].data[0]);
 	return coll_arg_is(call, at, ">") || stream_parse_id(call, call->argv[at], 0, &source->after);
 }
 

@@ -10,8 +10,8 @@
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
 enum { SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
 
-/* Redis 7.0's default limits for its compact encodings, which a scan returns whole. */
-enum { COMPACT_ITEMS_MAX = 512, COMPACT_ZSET_ITEMS_MAX = 128, COMPACT_STRING_SIZE_MAX = 64 };
+/* Valkey's default limits for its compact encodings, which a scan returns whole. */
+enum { COMPACT_ITEMS_MAX = 512, COMPACT_MEMBERS_MAX = 128, COMPACT_STRING_SIZE_MAX = 64 };
 
 struct draw {
 	struct rng rng;
@@ -149,17 +149,40 @@ static bool parse_cursor(struct slice text, uint64_t *ret)
 	return true;
 }
 
-static bool parse_scan_options(struct coll_call *call, struct slice *pattern, int64_t *count)
+struct scan_options {
+	struct slice pattern;
+	int64_t count;
+	bool only_members;
+};
+
+/** Reads the option at the argument *AT, and steps over it. */
+static bool parse_scan_option(struct coll_call *call, enum value_type type, uint32_t *at, struct scan_options *o)
 {
-	for (uint32_t i = 3; i < call->argc; i += 2) {
-		bool has_value = i + 1 < call->argc;
-		if (has_value && coll_arg_is(call, i, "match"))
-			*pattern = call->argv[i + 1];
-		else if (!has_value || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, count) ||
-			 *count < 1)
-			return coll_fail(call, REASON_SYNTAX);
+	uint32_t name = (*at)++;
+	if (coll_arg_is(call, name, "novalues")) {
+		o->only_members = true;
+		return type == VALUE_HASH || coll_fail(call, "NOVALUES option can only be used in HSCAN");
 	}
-	return pattern->size <= RESP_PATTERN_SIZE_MAX ||
+	if (coll_arg_is(call, name, "noscores")) {
+		o->only_members = true;
+		return type == VALUE_ZSET || coll_fail(call, "NOSCORES option can only be used in ZSCAN");
+	}
+	if (*at < call->argc && coll_arg_is(call, name, "match")) {
+		o->pattern = call->argv[(*at)++];
+		return true;
+	}
+	if (*at < call->argc && coll_arg_is(call, name, "count"))
+		return coll_integer(call, (*at)++, &o->count) && (o->count > 0 || coll_fail(call, REASON_SYNTAX));
+	return coll_fail(call, REASON_SYNTAX);
+}
+
+static bool parse_scan_options(struct coll_call *call, enum value_type type, struct scan_options *o)
+{
+	for (uint32_t at = 3; at < call->argc;) {
+		if (!parse_scan_option(call, type, &at, o))
+			return false;
+	}
+	return o->pattern.size <= RESP_PATTERN_SIZE_MAX ||
 	       coll_fail(call, "a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
 }
 
@@ -217,36 +240,35 @@ static bool scan_end(struct coll_view *view, struct scan_state *state, uint64_t 
 
 static bool is_compact(struct coll_view *view)
 {
-	bool compact = view->count <= (view->type == VALUE_ZSET ? COMPACT_ZSET_ITEMS_MAX : COMPACT_ITEMS_MAX);
-	for (uint32_t i = 0; compact && i < view->count; i++) {
+	bool is_small = view->count <= (view->type == VALUE_HASH ? COMPACT_ITEMS_MAX : COMPACT_MEMBERS_MAX);
+	bool has_only_integers = view->type == VALUE_SET && view->count <= COMPACT_ITEMS_MAX;
+	for (uint32_t i = 0; (is_small || has_only_integers) && i < view->count; i++) {
 		const struct coll_item item = coll_tree_at(view->trees, i);
-		compact = view->type == VALUE_SET
-				  ? decimal_parse(item.member, &(int64_t){0})
-				  : MAX(item.member.size, item.value.size) <= COMPACT_STRING_SIZE_MAX;
+		is_small &= MAX(item.member.size, item.value.size) <= COMPACT_STRING_SIZE_MAX;
+		has_only_integers = has_only_integers && decimal_parse(item.member, &(int64_t){0});
 	}
-	return compact;
+	return is_small || has_only_integers;
 }
 
 /** A compact plain value comes whole, whatever the cursor is, as in Redis. */
 static void scan(struct coll_call *call, enum value_type type)
 {
 	struct coll_view *view;
-	struct slice pattern = slice_str("*");
+	struct scan_options o = {.pattern = slice_str("*"), .count = SCAN_COUNT_DEFAULT};
 	uint64_t cursor = 0;
-	int64_t count = SCAN_COUNT_DEFAULT;
 	if (!parse_cursor(call->argv[2], &cursor))
 		coll_fail(call, "invalid cursor");
 	if (call->failed || !coll_open(call, 0, type, &view) ||
-	    (view->count > 0 && !parse_scan_options(call, &pattern, &count)))
+	    (view->count > 0 && !parse_scan_options(call, type, &o)))
 		return;
 	struct coll_tree *tree = view->paged ? coll_view_members(view) : view->trees;
-	struct coll_span span = view->paged ? scan_span(tree, count, &cursor) : coll_view_all(view);
+	struct coll_span span = view->paged ? scan_span(tree, o.count, &cursor) : coll_view_all(view);
 	bool sifts = !view->paged && !is_compact(view);
 	struct scan_state *state = coll_state(call, sizeof *state + (sifts ? SCAN_BINS * sizeof *state->bins : 0));
 	uint64_t from = cursor;
-	if (sifts && !scan_end(view, state, from, count, &cursor))
+	if (sifts && !scan_end(view, state, from, o.count, &cursor))
 		return;
-	CLEANUP(free_ptr) struct resp_glob *glob = resp_glob_new(pattern);
+	CLEANUP(free_ptr) struct resp_glob *glob = resp_glob_new(o.pattern);
 	for (; state->visited < coll_span_count(span); state->visited++) {
 		struct coll_item item;
 		if (!coll_may_hold(call) ||
@@ -258,7 +280,7 @@ static void scan(struct coll_call *call, enum value_type type)
 		if (resp_glob_match(glob, item.member))
 			coll_collect(call, tree, &item, sizeof item);
 	}
-	enum coll_shape shape = type == VALUE_SET ? SHAPE_MEMBER : SHAPE_TEXT;
+	enum coll_shape shape = type == VALUE_SET || o.only_members ? SHAPE_MEMBER : SHAPE_TEXT;
 	char text[sizeof "4294967295"];
 	snprintf(text, sizeof text, "%" PRIu32, view->paged || sifts ? (uint32_t)cursor : 0);
 	resp_reply_array(call->out, 2);

@@ -329,6 +329,14 @@ struct stream_follow {
 	} keys[];
 };
 
+/** The ID just before LAST, which is that of a stream with entries. */
+static struct stream_id before_last(struct stream_id last)
+{
+	last.ms -= last.seq == 0;
+	last.seq--;
+	return last;
+}
+
 static bool locate(struct coll_call *call, uint32_t index, int64_t count, struct followed *ret)
 {
 	struct stream s = {0};
@@ -341,7 +349,9 @@ static bool locate(struct coll_call *call, uint32_t index, int64_t count, struct
 			call,
 			"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
 	ret->after = s.last;
-	if (!coll_arg_is(call, at, "$") && !stream_parse_id(call, call->argv[at], 0, &ret->after))
+	if (coll_arg_is(call, at, "+"))
+		ret->after = s.length > 0 ? before_last(s.last) : (struct stream_id){0};
+	else if (!coll_arg_is(call, at, "$") && !stream_parse_id(call, call->argv[at], 0, &ret->after))
 		return false;
 	uint32_t from = s.view ? stream_count_below(&s, ret->after, /* or_equal= */ true) : 0;
 	ret->span =

@@ -217,9 +217,10 @@ static void info_groups(struct coll_call *call)
 
 static bool describe_consumer(const struct stream *s, const struct stream_control *consumer)
 {
-	begin_named(s, 3, consumer->consumer);
+	begin_named(s, 4, consumer->consumer);
 	resp_reply_integer(field(s, "pending"), count_controls(s, STREAM_OWNED, consumer));
 	resp_reply_integer(field(s, "idle"), stream_idle_ms(s->call, consumer));
+	resp_reply_integer(field(s, "inactive"), stream_idle_ms(s->call, consumer));
 	return true;
 }
 
@@ -277,11 +278,13 @@ static bool describe_holder(const struct stream *s, const struct stream_control 
 		stream_controls(s, is_group ? STREAM_PENDING : STREAM_OWNED, control), count,
 		.with_consumer = is_group};
 	if (!list->begun) {
-		begin_named(s, is_group ? 7 : 4, is_group ? control->group : control->consumer);
-		if (is_group)
+		begin_named(s, is_group ? 7 : 5, is_group ? control->group : control->consumer);
+		if (is_group) {
 			describe_progress(s, control);
-		else
+		} else {
 			resp_reply_integer(field(s, "seen-time"), control->time_ms);
+			resp_reply_integer(field(s, "active-time"), control->time_ms);
+		}
 		resp_reply_integer(field(s, "pel-count"), coll_span_count(which.controls));
 		field(s, "pending");
 	}

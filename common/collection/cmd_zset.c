@@ -128,14 +128,24 @@ void coll_zmscore(struct coll_call *call) { reply_scores(call, /* as_array= */ t
 static void reply_rank(struct coll_call *call, bool reverse)
 {
 	struct coll_patch *patch;
-	if (!coll_patch_open(&patch, call, 0, VALUE_ZSET, /* first= */ 2, /* step= */ 1))
+	bool with_score = call->argc > 3;
+	if (call->argc > 4)
+		coll_fail_arity(call);
+	else if (with_score && !coll_arg_is(call, 3, "withscore"))
+		coll_fail(call, REASON_SYNTAX);
+	if (call->failed || !coll_patch_open(&patch, call, 0, VALUE_ZSET, /* first= */ 2, /* step= */ 2))
 		return;
+
 	if (!patch->entries->present) {
-		resp_reply_null(call->out, call->resp3);
+		(with_score ? resp_reply_null_array : resp_reply_null)(call->out, call->resp3);
 		return;
 	}
 	uint32_t at = coll_tree_rank(patch->view->trees, coll_place_of(ORDER_SCORE, &patch->entries->item));
+	if (with_score)
+		resp_reply_array(call->out, 2);
 	resp_reply_integer(call->out, reverse ? patch->view->count - 1 - at : at);
+	if (with_score)
+		resp_reply_double(call->out, call->resp3, patch->entries->item.score);
 }
 
 void coll_zrank(struct coll_call *call) { reply_rank(call, /* reverse= */ false); }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Redis 7.0's commands on hashes, sets, sorted sets, lists, streams and bitmaps, as pure functions.
+ * Valkey's commands on hashes, sets, sorted sets, lists, streams and bitmaps, as pure functions.
  *
  * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
  * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
@@ -136,7 +136,7 @@ enum coll_flag {
 	X(zrangebylex,      -4, COLL_ONE,     COLL_READS) \
 	X(zrangebyscore,    -4, COLL_ONE,     COLL_READS) \
 	X(zrangestore,      -5, COLL_TWO,     COLL_WRITES | COLL_STORES) \
-	X(zrank,             3, COLL_ONE,     COLL_READS) \
+	X(zrank,            -3, COLL_ONE,     COLL_READS) \
 	X(zrem,             -3, COLL_ONE,     COLL_REMOVES) \
 	X(zremrangebylex,    4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
 	X(zremrangebyrank,   4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
@@ -144,7 +144,7 @@ enum coll_flag {
 	X(zrevrange,        -4, COLL_ONE,     COLL_READS) \
 	X(zrevrangebylex,   -4, COLL_ONE,     COLL_READS) \
 	X(zrevrangebyscore, -4, COLL_ONE,     COLL_READS) \
-	X(zrevrank,          3, COLL_ONE,     COLL_READS) \
+	X(zrevrank,         -3, COLL_ONE,     COLL_READS) \
 	X(zscan,            -3, COLL_ONE,     COLL_READS) \
 	X(zscore,            3, COLL_ONE,     COLL_READS) \
 	X(zunion,           -3, COLL_COUNTED, COLL_READS) \

@@ -88,6 +88,9 @@ bool stream_reply_entry(struct buf *out, const struct coll_item *item)
 	return !it.in.failed && item->member.size == STREAM_ID_SIZE;
 }
 
+#define UNBALANCED_ERROR(name, id)                                                                                 \
+	"Unbalanced '" name "' list of streams: for each stream key an ID or '" id "' must be specified."
+
 bool stream_is_read(struct slice name) { return resp_is(name, "xread") || resp_is(name, "xreadgroup"); }
 
 /** Reads the option at the argument *AT, and steps over it. */
@@ -127,7 +130,8 @@ const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct st
 	if (++at >= argc)
 		return REASON_SYNTAX;
 	if ((argc - at) % 2 != 0)
-		return "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.";
+		return resp_is(argv[0], "xread") ? UNBALANCED_ERROR("xread", "$")
+						 : UNBALANCED_ERROR("xreadgroup", ">");
 	if (resp_is(argv[0], "xreadgroup") && !ret->group)
 		return "Missing GROUP option for XREADGROUP";
 	ret->key_count = (argc - at) / 2;

@@ -3,6 +3,8 @@
 
 #include <sha1.h>
 
+constexpr size_t QUOTED_SIZE_MAX = 128;
+
 void script_sha1(struct slice bytes, char ret[SCRIPT_SHA_SIZE + 1])
 {
 	SHA1_CTX context;
@@ -35,7 +37,7 @@ static bool skip_prefix(struct slice *text, const char *prefix)
 
 static bool refuse(struct buf *error, const char *what, struct slice word)
 {
-	buf_printf(error, "-ERR %s%.*s\r\n", what, (int)MIN(word.size, (size_t)128), (const char *)word.data);
+	buf_printf(error, "-ERR %s%.*s\r\n", what, (int)MIN(word.size, QUOTED_SIZE_MAX), (const char *)word.data);
 	return false;
 }
 
@@ -67,8 +69,12 @@ bool script_source_parse(struct slice source, struct buf *error, struct script_s
 		parsed.has_shebang = true;
 		parsed.body = slice_of(end, source.size - line.size);
 		struct slice engine = take_until(&line, blanks);
-		if (!slice_equal(engine, slice_str("#!lua")))
-			return refuse(error, "Unexpected engine in script shebang: ", engine);
+		if (!slice_equal(engine, slice_str("#!lua"))) {
+			(void)skip_prefix(&engine, "#!");
+			buf_printf(error, "-ERR Could not find scripting engine '%.*s'\r\n",
+				   (int)MIN(engine.size, QUOTED_SIZE_MAX), (const char *)engine.data);
+			return false;
+		}
 		while (line.size > 0) {
 			struct slice option = take_until(&line, blanks);
 			if (option.size > 0 && !skip_prefix(&option, "flags="))

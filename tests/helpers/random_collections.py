@@ -4,8 +4,9 @@
 KEYS = {'h': ['h1', 'h2'], 's': ['s1', 's2', 's3'], 'z': ['z1', 'z2', 'z3'], 'l': ['l1', 'l2']}
 ALL_KEYS = [key for keys in KEYS.values() for key in keys] + ['text']
 MEMBERS = ['a', 'b', 'c', 'ab', 'B', '1', '10', '-2', 'nx', b'\x00\xff\r\n', 'long' * 40]
-SCORES = ['0', '1', '1', '2', '-3', '0.1', '1.5', '1e3', '1e-300', '1e308', '0x10', 'inf', '+inf', '-inf', 2**60]
-NOT_SCORES = ['', ' 1', '1 ', 'nan', 'x', '1e999', '1e-999', '(', '((1']
+SCORES = ['0', '1', '1', '2', '-3', '0.1', '1.5', '1e3', '1e-300', '1e308', 'inf', '+inf', '-inf', 2**53]
+# Valkey also refuses '0x10', and ' 1' as the end of a range. kvd takes them, as Redis does.
+NOT_SCORES = ['', '1 ', 'nan', 'x', '1e999', '1e-999', '(', '((1']
 INDEXES = [0, 0, 1, 2, 3, 5, 100, -1, -1, -2, -4, -100, 2**63 - 1, -2**63 + 1]
 COUNTS = [0, 1, 1, 2, 3, 100, -1, 2**63 - 1]
 PATTERNS = ['*', 'a*', '?', '[a-b]*', '*0']
@@ -70,8 +71,9 @@ class Collections:
         return self.pick([[], [count], [count, option], [2**62, option]])
 
     def scan(self):
-        options = self.maybe(['MATCH', self.pick(PATTERNS)], ['COUNT', self.integer([0, 1000])], ['TYPE', 'set'])
-        return [self.mostly([0], ['x', ' 0', 2**64]), 'COUNT', 1000, *options]
+        options = self.maybe(['MATCH', self.pick(PATTERNS)], ['COUNT', self.integer([0, 1000])], ['TYPE', 'set'],
+                             ['NOVALUES'], ['noscores'])
+        return [self.mostly([0], ['x', '0 ', 2**64]), 'COUNT', 1000, *options]
 
     def on_hash(self):
         key, field = self.key('h'), self.member()
@@ -110,7 +112,8 @@ class Collections:
             lambda: [self.pick(['LPOP', 'RPOP']), key, *self.pick([[], [self.integer(COUNTS)]])],
             lambda: self.pick([['LLEN', key], ['LINDEX', key, self.integer(INDEXES)]]),
             lambda: [self.pick(['LRANGE', 'LRANGE', 'LTRIM']), key, *self.ranks()],
-            lambda: [self.pick(['LSET', 'LREM']), key, self.integer(INDEXES), element],
+            lambda: ['LREM', key, self.integer(INDEXES), element],
+            lambda: ['LSET', key, self.integer(INDEXES[:-2]), element],  # Valkey cuts an index to 32 bits
             lambda: ['LINSERT', key, self.mostly(['BEFORE', 'after'], ['at']), element, self.member()],
             lambda: ['LPOS', key, element, *self.maybe(*[[word, self.integer([0, 1, 2, 3, -1, -2])]
                                                          for word in ('RANK', 'COUNT', 'MAXLEN')])],
@@ -119,7 +122,8 @@ class Collections:
             lambda: ['LMPOP', *self.counted('l'), self.side(), *self.maybe(['COUNT', self.integer(COUNTS)])]])()
 
     def on_range(self):
-        key, options = self.key('z'), self.maybe(['WITHSCORES'], ['LIMIT', *self.ranks()], ['REV'])
+        offset = self.integer([*INDEXES[:7], 2**63 - 1])  # Valkey's replies to a negative one vary
+        key, options = self.key('z'), self.maybe(['WITHSCORES'], ['LIMIT', offset, self.integer(INDEXES)], ['REV'])
         general = self.pick([[key, *self.ranks()], [key, *self.scores(), 'BYSCORE'], ['lex', *self.lex(), 'BYLEX']])
         return self.pick([
             lambda: ['ZRANGE', *general, *options],
@@ -149,6 +153,7 @@ class Collections:
             lambda: ['ZINCRBY', key, self.score(), self.member()],
             lambda: [self.pick(['ZREM', 'ZMSCORE']), key, *self.members()],
             lambda: self.pick([['ZCARD', key], [self.pick(['ZSCORE', 'ZRANK', 'ZREVRANK']), key, self.member()]]),
+            lambda: [self.pick(['ZRANK', 'ZREVRANK']), key, self.member(), self.mostly(['WITHSCORE'], ['x'])],
             lambda: [self.pick(['ZPOPMIN', 'ZPOPMAX']), key, *self.pick([[], [self.integer(COUNTS)]])],
             lambda: self.pick([['ZRANDMEMBER', key, *self.picks('WITHSCORES')], ['ZSCAN', key, *self.scan()]]),
             lambda: ['ZMPOP', *self.counted('z'), self.mostly(['MIN', 'max'], ['up']),
@@ -172,8 +177,9 @@ def shape(reply):
     return bytes if isinstance(reply, bytes) else ',' if reply[0] == ',' else reply
 
 
-def comparable(name, reply):
-    """REPLY to the command NAME without what Redis leaves undefined."""
+def comparable(command, reply):
+    """REPLY to COMMAND without what Valkey leaves undefined."""
+    name = command[0]
     if name[0] == 'Z':
         reply = unsigned_zeros(reply)
     if name in RANDOM:
@@ -182,7 +188,7 @@ def comparable(name, reply):
         return reply
     if name in UNORDERED:
         return type(reply), sorted(reply)
-    if name == 'SSCAN':
+    if name == 'SSCAN' or 'NOVALUES' in command or 'noscores' in command:
         return reply[0], sorted(reply[1])
     if name in ('HSCAN', 'ZSCAN'):
         return reply[0], sorted(zip(reply[1][::2], reply[1][1::2]))

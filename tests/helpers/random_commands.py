@@ -1,14 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random commands, and the comparison of their replies with those of redis-server."""
+"""Random commands, and the comparison of their replies with those of Valkey."""
 
-import contextlib
 import random
-import shutil
-import subprocess
 
-from helpers.cluster import Skipped, wait_for
 from helpers.random_collections import ALL_KEYS, Collections, comparable
-from helpers.resp import REDIS_SERVER, Connection
 
 DAY = 86400
 FAR = 4_000_000_000  # an absolute time, in seconds
@@ -19,8 +14,6 @@ FLOATS = ['0.1', '-1.5', '3e3', '1e-17', '5.0', '.5', '0x10', 'inf', '-inf', 'na
 PATTERNS = ['*', 'a*', '?', '*b', '[a-b]*', '[^a]*', '{t}?', 'a\\*', '\\[x\\]', '*\x00*', 'a', '', '[',
             '[b-a]', '**?*']
 NOT_QUEUED = 'DBSIZE', 'KEYS', 'SCAN', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', 'EXEC', 'WAIT', 'CLIENT'
-SET_IF_EQUAL = "if redis.call('get', KEYS[1]) == ARGV[2] then return redis.call('set', KEYS[1], ARGV[1]) end"
-DELETE_IF_EQUAL = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0"
 
 
 class Commands:
@@ -97,8 +90,7 @@ class Commands:
 
     def draw(self):
         command = self.valid()
-        is_comparable = command[0] not in ('DELIFEQ', 'HELLO', 'CONFIG', 'SCAN') and 'IFEQ' not in command
-        if is_comparable and self.random.random() < 0.04:
+        if command[0] not in ('HELLO', 'CONFIG', 'SCAN') and self.random.random() < 0.04:
             return self.pick([command[:self.random.randint(1, len(command))], command + ['x']])
         return command
 
@@ -111,15 +103,14 @@ class Commands:
         """A command that both servers queue, or refuse alike."""
         while True:
             command = self.pick([self.draw] * 12 + [self.across_keys] * 3 + [lambda: self.pick([
-                ['MULTI'], ['WATCH', 'a'], ['UNWATCH'], ['WATCH'], ['SELECT', 0], ['SELECT', -1]])])()
-            if for_redis(command) == command and command[0] not in NOT_QUEUED:
+                ['UNWATCH'], ['WATCH'], ['SELECT', 0], ['SELECT', -1]])])()
+            if command[0] not in NOT_QUEUED:
                 return command
 
     def transaction(self):
         """Batches for the connection that runs it (0) and for another one (1)."""
         watch = [['WATCH', *self.keys()] for _ in range(self.pick([0, 1, 1, 2]))]
         between = [self.pick([self.queued, self.across_keys])() for _ in range(self.pick([0, 1, 3]))]
-        between = [command for command in between if command[0] not in ('MULTI', 'WATCH')]
         body = [self.queued() for _ in range(self.pick([0, 1, 3, 8, 15]))]
         end = self.pick([['EXEC']] * 12 + [['DISCARD'], ['EXEC', 'x']])
         return [(0, [['SELECT', 0]] + watch), (self.pick([0, 1, 1]), [['SELECT', 0]] + between),
@@ -137,18 +128,13 @@ class CollectionCommands(Commands):
 
     def draw(self):
         command = super().draw()
-        is_emulated = command[0] == 'DELIFEQ' or 'IFEQ' in command  # a script words WRONGTYPE differently
         pops_at_random = command[0] == 'SPOP' and len(command) == 2
-        return self.draw() if is_emulated or pops_at_random else command
+        return self.draw() if pops_at_random else command
 
 
-def for_redis(command):
-    if command == ['DBSIZE']:  # that of Redis includes expired keys until it happens to remove them
+def for_valkey(command):
+    if command == ['DBSIZE']:  # that of Valkey includes expired keys until it happens to remove them
         return ['EVAL', "return #redis.call('keys', '*')", 0]
-    if command[0] == 'DELIFEQ':
-        return ['EVAL', DELETE_IF_EQUAL, 1, *command[1:]]
-    if command[3:4] == ['IFEQ']:
-        return ['EVAL', SET_IF_EQUAL, 1, command[1], command[2], command[4]]
     return command
 
 
@@ -164,21 +150,4 @@ def agree(command, ours, theirs, drift_s):
         unit = 1000 if name[0] == 'P' else 1
         is_exact = name.endswith('TIME') and int(theirs[1:]) >= FAR * unit
         return abs(int(ours[1:]) - int(theirs[1:])) <= (0 if is_exact else drift_s * unit)
-    return comparable(name, ours) == comparable(name, theirs)
-
-
-@contextlib.contextmanager
-def redis_server(cluster):
-    """Yields the path of its socket."""
-    if not shutil.which(REDIS_SERVER):
-        raise Skipped('redis-tools is not installed')
-    path = cluster.path('redis.sock')
-    words = ['redis-server', '--port', '0', '--unixsocket', path, '--save', '', '--dir', cluster.base]
-    with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
-        try:
-            with wait_for('redis-server', lambda: Connection(path)) as redis:
-                if b'redis_version:7.0.' not in redis('INFO', 'server'):
-                    raise Skipped('the replies are those of Redis 7.0, and another version is installed')
-            yield path
-        finally:
-            server.kill()
+    return comparable(command, ours) == comparable(command, theirs)

@@ -12,8 +12,8 @@ import sys
 from helpers.archive_tools import SLOW
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 from helpers.metrics import metric
-from helpers.random_commands import redis_server
 from helpers.resp import Connection, connect, together
+from helpers.valkey import valkey_server
 
 
 def random_command(rng):
@@ -51,9 +51,9 @@ def random_command(rng):
                  [pick(['GET', 'EXPIRETIME']), key()]])
 
 
-def the_replies_are_those_of_redis(c):
+def the_replies_are_those_of_valkey(c):
     rng = random.Random(1)
-    with redis_server(c) as path, Connection(path) as redis:
+    with valkey_server(c) as path, Connection(path) as redis:
         for node in range(3):
             with connect(c, node) as r:
                 for client in r, redis:
@@ -109,7 +109,7 @@ def a_small_change_of_a_large_string_stays_small_between_nodes(c):
 def main(kvctl, kvd, rounds='150'):
     with Cluster(kvctl, kvd) as cluster:
         cluster.rounds = int(rounds)
-        return run_tests([the_replies_are_those_of_redis, writers_on_all_nodes_lose_no_bit_and_no_increment,
+        return run_tests([the_replies_are_those_of_valkey, writers_on_all_nodes_lose_no_bit_and_no_increment,
                           a_bitmap_is_limited_like_any_string, kvctl_runs_the_commands,
                           a_small_change_of_a_large_string_stays_small_between_nodes], cluster)
 

@@ -15,10 +15,10 @@ import sys
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
 from helpers.lua import CALL
 from helpers.metrics import metric
-from helpers.random_commands import redis_server
 from helpers.redis_waiting import blocked, waiting
 from helpers.resp import Connection, connect, encode, together
 from helpers.users import add_user, enable
+from helpers.valkey import valkey_server
 
 NODES = 5
 
@@ -43,9 +43,9 @@ def random_command(rng):
                  ['BZMPOP', *counted, pick(['MIN', 'MAX']), *count], ['DEL', keys[0]]])
 
 
-def the_replies_are_those_of_redis(c):
+def the_replies_are_those_of_valkey(c):
     rng = random.Random(1)
-    with redis_server(c) as path, Connection(path) as redis, connect(c) as r:
+    with valkey_server(c) as path, Connection(path) as redis, connect(c) as r:
         redis('CONFIG', 'SET', 'hz', 500)
         for protocol in 2, 3:
             for client in r, redis:
@@ -114,7 +114,7 @@ def a_reader_of_many_streams_gets_what_redis_gives(c):
     rng = random.Random(2)
     for protocol in 2, 3:
         keys = [f'room{protocol}:{i}' for i in range(12)]
-        with redis_server(c) as path, Connection(path) as redis, connect(c) as r, connect(c, 1) as writer:
+        with valkey_server(c) as path, Connection(path) as redis, connect(c) as r, connect(c, 1) as writer:
             redis('CONFIG', 'SET', 'hz', 500)
             for client in redis, r:
                 client('HELLO', protocol)
@@ -272,7 +272,7 @@ def a_revoked_grant_ends_a_wait(c):
         contains(r.read(), '-NOPERM')
 
 
-TESTS = [the_replies_are_those_of_redis,
+TESTS = [the_replies_are_those_of_valkey,
          a_script_does_not_wait,
          a_write_through_any_node_wakes_a_waiter_on_any_node,
          an_item_passes_once_through_a_circle_of_moves,

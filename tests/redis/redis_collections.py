@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Collections where they cannot be compared with redis-server: limits, policies, notifications and concurrency.
+"""Collections where they cannot be compared with Valkey: limits, policies, notifications and concurrency.
 
 usage: redis_collection_port.py KVCTL KVD      (TAP on stdout)
 """
@@ -8,8 +8,8 @@ import contextlib
 import sys
 
 from helpers.cluster import SEVERAL_SHARDS, Cluster, contains, equal, run_tests, wait_for
-from helpers.random_commands import redis_server
 from helpers.resp import Connection, addresses, encode
+from helpers.valkey import valkey_server
 
 VALUE_SIZE = 64 * 1024
 
@@ -94,24 +94,25 @@ def pushes_count_once_while_a_node_dies(c):
         equal(r.pipeline([['LRANGE', f'log{i}', 0, -1] for i in range(20)]), [[b'%d' % i for i in range(30)]] * 20)
 
 
-def a_scan_honours_count_where_redis_does(c):
+def a_scan_honours_count_where_valkey_does(c):
     def scan(client, name):
         pages = [client(name, 'scanned', 0, 'COUNT', 5)]
         while pages[-1][0] != b'0':
             pages.append(client(name, 'scanned', pages[-1][0], 'COUNT', 5))
         return max(len(page) for _, page in pages) < 60, {word for _, page in pages for word in page}
-    cases = [('SADD', 'SSCAN', words) for words in (range(512), range(513), [*range(70), 'x'])]
+    cases = [('SADD', 'SSCAN', words) for words in (range(512), range(513), [*range(127), 'x'], [*range(128), 'x'],
+                                                    [*range(70), 'x' * 65])]
     for add, name, most in ('HSET', 'HSCAN', 512), ('ZADD', 'ZSCAN', 128):
         cases += [(add, name, words) for words in (range(2 * most), range(2 * most + 2),
                                                    [*range(71), 'x' * 64], [*range(71), 'x' * 65])]
-    with redis_server(c) as path, Connection(path) as redis, connect(c) as r:
+    with valkey_server(c) as path, Connection(path) as redis, connect(c) as r:
         for add, name, words in cases:
             for client in r, redis:
                 client.pipeline([['DEL', 'scanned'], [add, 'scanned', *words]])
             equal((name, len(words), scan(r, name)), (name, len(words), scan(redis, name)))
 
 
-TESTS = [a_scan_honours_count_where_redis_does,
+TESTS = [a_scan_honours_count_where_valkey_does,
          a_write_beyond_the_size_limit_is_refused_and_changes_nothing,
          a_transaction_may_use_a_large_collection_many_times, a_full_bucket_refuses_growth_and_allows_removal,
          only_a_new_or_replaced_collection_gets_the_default_expiry, a_subscriber_sees_a_collection_come_and_go,

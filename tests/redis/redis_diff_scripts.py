@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random scripts give the same replies, and leave the same keys, on redis-server and on random nodes of a cluster.
+"""Random scripts give the same replies, and leave the same keys, on Valkey and on random nodes of a cluster.
 
 usage: redis_diff_scripts.py KVCTL KVD [FIRST_SEED [SEEDS]]
 
@@ -9,14 +9,17 @@ index and a reply for each of the others. It may end early with an error, which 
 
 import contextlib
 import hashlib
+import re
 import sys
 import time
 
 from helpers.cluster import Cluster, equal, run_tests
-from helpers.random_commands import NOT_QUEUED, CollectionCommands, Commands, agree, for_redis, redis_server
+from helpers.random_commands import NOT_QUEUED, CollectionCommands, Commands, agree
 from helpers.resp import Connection, addresses
+from helpers.valkey import valkey_server
 
 ROUNDS = 120
+SHA_IN_ERROR = re.compile('(?<= script: )[0-9a-f]{40}, ')  # which Valkey leaves out
 CONDITIONS = ['true'] * 4 + ["redis.call('exists', KEYS[1] or 'a') == 1", "redis.call('ttl', KEYS[2] or 'b') == -1",
                              '#replies % 2 == 0']
 
@@ -24,7 +27,7 @@ CONDITIONS = ['true'] * 4 + ["redis.call('exists', KEYS[1] or 'a') == 1", "redis
 def draw_command(commands):
     while True:
         command = commands.pick([commands.draw] * 8 + [commands.across_keys])()
-        if for_redis(command) == command and command[0] not in (*NOT_QUEUED, 'CONFIG'):
+        if command[0] not in (*NOT_QUEUED, 'CONFIG'):
             return command
 
 
@@ -48,7 +51,7 @@ def as_on_x86(reply):
 
 def differs(body, ours, theirs, drift_s):
     if not isinstance(ours, list) or not isinstance(theirs, list):
-        return ours != theirs
+        return (SHA_IN_ERROR.sub('', ours) if isinstance(ours, str) else ours) != theirs
     if [(pair[0], len(pair)) for pair in ours] != [(pair[0], len(pair)) for pair in theirs]:  # nil ends a Lua table
         return True
     return not all(len(mine) == 1 or agree(body[int(mine[0][1:])], mine[1], as_on_x86(other[1]), drift_s)
@@ -77,12 +80,12 @@ def compare(seed, kind, nodes, redis):
         history.append(f'{form}{ending} {body}\n  -> {ours!r:.600}')
         if differs(body, ours, theirs, time.monotonic() - started + 2):
             last = '\n'.join(history[-6:])
-            raise AssertionError(f'seed {seed}: Redis replies {theirs!r:.600} to the last of\n{last}\n{source}')
+            raise AssertionError(f'seed {seed}: Valkey replies {theirs!r:.600} to the last of\n{last}\n{source}')
     equal(sorted(nodes[1]('KEYS', '*')), sorted(redis('KEYS', '*')))
 
 
-def random_scripts_give_the_replies_of_redis(cluster, seeds):
-    with redis_server(cluster) as path, Connection(path) as redis, contextlib.ExitStack() as stack:
+def random_scripts_give_the_replies_of_valkey(cluster, seeds):
+    with valkey_server(cluster) as path, Connection(path) as redis, contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(Connection(address)) for address in addresses(cluster)]
         for seed in seeds:
             for kind in Commands, CollectionCommands:
@@ -92,7 +95,7 @@ def random_scripts_give_the_replies_of_redis(cluster, seeds):
 def main(kvctl, kvd, first='1', count='2'):
     with Cluster(kvctl, kvd) as cluster:
         seeds = range(int(first), int(first) + int(count))
-        return run_tests([random_scripts_give_the_replies_of_redis], cluster, seeds)
+        return run_tests([random_scripts_give_the_replies_of_valkey], cluster, seeds)
 
 
 if __name__ == '__main__':

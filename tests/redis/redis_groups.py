@@ -24,8 +24,10 @@ from helpers.redis_source import await_round, follow, redis_server, switch
 from helpers.redis_waiting import waiting
 from helpers.resp import Connection, addresses, connect
 from helpers.streams import HOUR, LAST, comparable
+from helpers.valkey import valkey_server
 
 WHERE = '--bucket', 'redis', *SLOW
+ACTIVITY = b'inactive', b'active-time'
 FILLED = 'small', 'large', 'capped', 'emptied'
 
 
@@ -77,16 +79,24 @@ def random_command(rng, now):
 
 
 def without_progress(reply):
-    """Redis 7.0 miscounts what a group has read once entries ahead of it are removed."""
+    """The two servers estimate differently what a group has read once entries ahead of it are removed."""
     if not isinstance(reply, (list, tuple)):
         return reply
     return [None if name in (b'entries-read', b'lag') else without_progress(each)
             for name, each in zip([None, *reply], reply)]
 
 
-def the_replies_are_those_of_redis(c):
+def introductions(command):
+    """Only Valkey adds a consumer that gets nothing, so these add it on both servers first."""
+    if command[0] == 'XREADGROUP':
+        streams = command[command.index('STREAMS') + 1:]
+        return [['XGROUP', 'CREATECONSUMER', key, *command[2:4]] for key in streams[:len(streams) // 2]]
+    return [['XGROUP', 'CREATECONSUMER', *command[1:4]]] if command[0] in ('XCLAIM', 'XAUTOCLAIM') else []
+
+
+def the_replies_are_those_of_valkey(c):
     rng, began = random.Random(1), int(time.time() * 1000)
-    with redis_server(c) as (redis, _):
+    with valkey_server(c) as path, Connection(path) as redis:
         redis('CONFIG', 'SET', 'hz', 500)
         for node in range(3):
             with connect(c, node) as r:
@@ -94,10 +104,11 @@ def the_replies_are_those_of_redis(c):
                     client.pipeline([['HELLO', 2 + node % 2], ['SET', 'text', 1]])
                 for now in range(c.rounds * node, c.rounds * (node + 1)):
                     commands = [random_command(rng, now) for _ in range(rng.randint(1, 8))]
+                    commands = [each for command in commands for each in (*introductions(command), command)]
                     if rng.random() < 0.3:
                         commands = [['MULTI'], *commands, ['EXEC']]
-                    elif rng.random() < 0.1 and 'BLOCK' not in commands[0]:
-                        commands[0] = ['EVAL', 'return redis.pcall(unpack(ARGV))', 0, *commands[0]]
+                    elif rng.random() < 0.1 and 'BLOCK' not in commands[-1]:
+                        commands[-1] = ['EVAL', 'return redis.pcall(unpack(ARGV))', 0, *commands[-1]]
                     for command, ours, theirs in zip(commands, r.pipeline(commands), redis.pipeline(commands)):
                         equal(*((command, without_progress(comparable(reply, began))) for reply in (ours, theirs)))
                 for text in ('XGROUP x', 'XINFO x a', 'XGROUP CREATE a', 'XINFO GROUPS', 'XINFO HELP a',
@@ -206,10 +217,18 @@ def fill(r, count):
                       for name in ('a' * 200, b'\x00\xff')), ['XDEL', key, 1, entries], ['EXEC']])
 
 
+def without_activity(reply):
+    """Redis 7.0, from which keys are loaded, lacks these fields."""
+    if not isinstance(reply, list):
+        return reply
+    return [without_activity(each) for name, each in zip([None, *reply], reply)
+            if name not in ACTIVITY and each not in ACTIVITY]
+
+
 def state(r, keys=FILLED):
     replies = r.pipeline([['XINFO', 'STREAM', key, 'FULL', 'COUNT', 0] for key in keys])
     equal([reply for reply in replies if not isinstance(reply, list)], [])
-    return comparable(replies)
+    return without_activity(comparable(replies))
 
 
 def another(c):
@@ -290,7 +309,7 @@ def a_follower_sees_the_changes_that_redis_does_not_announce(c):
         equal(state(copy), state(source))
 
 
-TESTS = [the_replies_are_those_of_redis,
+TESTS = [the_replies_are_those_of_valkey,
          the_lag_is_the_number_of_entries_left_to_read,
          an_entry_wakes_one_consumer_of_each_group_and_is_not_idle_yet,
          waiters_learn_that_their_group_is_gone,

@@ -103,7 +103,7 @@ def a_numbered_database_needs_no_setup(c):
 def what_cannot_be_part_of_a_transaction_is_refused(c):
     with connect(c) as r:
         for words, error in [('DBSIZE', '-UNSUPPORTED'), ('FLUSHDB', '-UNSUPPORTED'), ('MULTI', 'not allowed from'),
-                             ('EVAL 1 0', 'not allowed from'), ('NOTHING', 'Unknown Redis command'),
+                             ('EVAL 1 0', 'not allowed from'), ('NOTHING', 'Unknown command'),
                              ('PFCOUNT k', '-UNSUPPORTED'), ('GET', 'Wrong number of args')]:
             contains(r('EVAL', CALL, 0, *words.split()), error)
         contains(r('EVAL', CALL, 1, '', 'GET', ''), 'a key must have 1 to')

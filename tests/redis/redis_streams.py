@@ -11,10 +11,10 @@ import time
 from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests
 from helpers.lua import CALL
-from helpers.random_commands import redis_server
 from helpers.redis_waiting import waiting
 from helpers.resp import Connection, connect, together
 from helpers.streams import LAST, comparable
+from helpers.valkey import valkey_server
 
 LIKE_COUNTERS = b'\x7f' + b'\x01' * 24  # the trailer of a stored entry
 
@@ -55,9 +55,9 @@ def random_command(rng, now):
                   [['DEL', 'b', 'none'], ['TYPE', key()], ['LLEN', key()], ['XADD', 'b', LAST, 'f', 1]])
 
 
-def the_replies_are_those_of_redis(c):
+def the_replies_are_those_of_valkey(c):
     rng = random.Random(1)
-    with redis_server(c) as path, Connection(path) as redis:
+    with valkey_server(c) as path, Connection(path) as redis:
         redis('CONFIG', 'SET', 'hz', 500)
         for node in range(3):
             with connect(c, node) as r:
@@ -125,7 +125,7 @@ def kvctl_runs_the_commands_and_carries_a_stream_above_the_value_limit(c):
         claim(abs(int(r('XRANGE', 'big', 100, '+')[0][0].split(b'-')[0]) / 1000 - time.time()), '<', 600)
 
 
-TESTS = [the_replies_are_those_of_redis,
+TESTS = [the_replies_are_those_of_valkey,
          ids_follow_the_clock_and_rise_when_it_is_behind,
          a_new_entry_wakes_every_reader,
          a_reader_gets_each_entry_of_concurrent_writers_once,

@@ -73,30 +73,20 @@ static bool parse_options(struct resp_call *call, uint32_t first, unsigned comma
 	return true;
 }
 
-enum time_error { TIME_VALID, TIME_NOT_INTEGER, TIME_OUT_OF_RANGE };
-
-static enum time_error take_time(struct resp_call *call, struct slice text, unsigned form)
+static bool take_time(struct resp_call *call, struct slice text, unsigned form)
 {
 	int64_t time;
 	if (!decimal_parse(text, &time))
-		return TIME_NOT_INTEGER;
-	return time > 0 && resp_update_expiry(call, time, form) ? TIME_VALID : TIME_OUT_OF_RANGE;
-}
-
-static enum time_error take_time_option(struct resp_call *call, const struct set_options *o)
-{
-	if (kind_in(o, GROUP_EXPIRY) != OPTION_TIME)
-		return TIME_VALID;
-	return take_time(call, o->argument[GROUP_EXPIRY], o->given[GROUP_EXPIRY]->form);
-}
-
-static bool check_time(struct resp_call *call, enum time_error error)
-{
-	if (error == TIME_NOT_INTEGER)
 		resp_call_fail(call, RESP_INTEGER_ERROR);
-	else if (error == TIME_OUT_OF_RANGE)
+	else if (time <= 0 || !resp_update_expiry(call, time, form))
 		resp_call_fail(call, RESP_EXPIRY_ERROR, call->command->name);
-	return error == TIME_VALID;
+	return !call->failed;
+}
+
+static bool take_time_option(struct resp_call *call, const struct set_options *o)
+{
+	return kind_in(o, GROUP_EXPIRY) != OPTION_TIME ||
+	       take_time(call, o->argument[GROUP_EXPIRY], o->given[GROUP_EXPIRY]->form);
 }
 
 static void note_refusal(struct resp_call *call, const struct msg_result *result)
@@ -135,7 +125,7 @@ void cmd_set(struct resp_call *call)
 {
 	struct txn_step *r = &call->step;
 	struct set_options o = {0};
-	if (!parse_options(call, 3, FOR_SET, &o) || !check_time(call, take_time_option(call, &o)))
+	if (!parse_options(call, 3, FOR_SET, &o) || !take_time_option(call, &o))
 		return;
 	enum option_kind condition = kind_in(&o, GROUP_CONDITION);
 	r->value = call->argv[2];
@@ -154,7 +144,7 @@ void cmd_set(struct resp_call *call)
 static void set_with_ttl(struct resp_call *call, unsigned form)
 {
 	call->step.value = call->argv[3];
-	if (check_time(call, take_time(call, call->argv[2], form)))
+	if (take_time(call, call->argv[2], form))
 		put(call);
 }
 
@@ -184,27 +174,12 @@ void cmd_getset(struct resp_call *call)
 	resp_update_ask(call, UPDATE_SET, &resp_plan_previous);
 }
 
-/* Redis looks at the time only if the key exists. */
-static void reply_bad_time(struct resp_call *call, const struct msg_result *result)
-{
-	if (!resp_call_is_string(call, result))
-		return;
-	if (result->status == KV_OK)
-		check_time(call, (enum time_error)call->numbers[0]);
-	else
-		resp_reply_null(resp_out(call), call->session->resp3);
-}
-
 void cmd_getex(struct resp_call *call)
 {
-	static const struct resp_plan plan_bad_time = {.take = reply_bad_time};
 	struct set_options o = {0};
-	if (!parse_options(call, 2, FOR_GETEX, &o))
+	if (!parse_options(call, 2, FOR_GETEX, &o) || !take_time_option(call, &o))
 		return;
-	call->numbers[0] = take_time_option(call, &o);
-	if (call->numbers[0] != TIME_VALID) {
-		resp_steps_for_keys(call, STEP_READ, &plan_bad_time);
-	} else if (!o.given[GROUP_EXPIRY]) {
+	if (!o.given[GROUP_EXPIRY]) {
 		resp_steps_for_keys(call, STEP_READ, &resp_plan_value);
 	} else {
 		call->step.update.want_old = true;

@@ -9,7 +9,7 @@
 
 struct xread {
 	struct stream_read read;
-	struct buf ids;      /* what "$" means, from the reply of the first attempt that found nothing */
+	struct buf ids;      /* what "$" and "+" mean, from the reply of the first attempt that found nothing */
 	uint64_t *questions; /* of resp_waiter, if it blocks */
 
 	/* The command without the streams that an evaluation skips. */
@@ -55,7 +55,7 @@ static struct slice *id_at(const struct xread *x, uint32_t index)
 	return &x->read.argv[2 + x->read.key_count + index];
 }
 
-/** 0 for "$", which only the stream can resolve. */
+/** 0 for "$" and "+", which only the stream can resolve. */
 static uint64_t question_of(struct slice text)
 {
 	struct stream_id id;

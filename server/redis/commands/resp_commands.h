@@ -6,9 +6,8 @@
 #ifndef KV_SERVER_REDIS_COMMANDS_H
 #define KV_SERVER_REDIS_COMMANDS_H
 
+#include "resp/resp_version.h"
 #include "server/redis/session/resp_steps.h"
-
-#define RESP_REDIS_VERSION "7.0.15" /* whose replies the port gives; clients choose commands by it */
 
 /* clang-format off */
 

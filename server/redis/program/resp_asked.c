@@ -9,26 +9,25 @@ static bool is_for_scripts(const struct resp_command *row)
 					  : row->flags & RESP_IN_SCRIPT;
 }
 
-/** Fails COMMAND, with the words of Redis, unless a script may call it. */
+/** Fails COMMAND, with the words of Valkey, unless a script may call it. */
 static void check_for_script(struct resp_call *command, bool read_only)
 {
 	const struct resp_command *row = command->command;
 	const char *why = row ? NULL : command->session->shard->server->resp->table.why_missing(command->argv[0]);
 	if (why)
 		resp_call_fail(command,
-			       RESP_UNSUPPORTED
-			       " This Redis command is not allowed from script: kvd lacks '%.*s'; %s",
+			       RESP_UNSUPPORTED " This command is not allowed from script: kvd lacks '%.*s'; %s",
 			       RESP_QUOTE(command->argv[0]), why);
 	else if (!row)
-		resp_call_fail(command, "ERR Unknown Redis command called from script");
+		resp_call_fail(command, "ERR Unknown command called from script");
 	else if (!resp_command_allows(row, command->argc))
-		resp_call_fail(command, "ERR Wrong number of args calling Redis command from script");
+		resp_call_fail(command, "ERR Wrong number of args calling command from script");
 	else if ((row->flags & RESP_ALL_KEYS) && !is_for_scripts(row))
 		resp_call_fail(command,
 			       RESP_UNSUPPORTED " kvd cannot run '%s' in a script, because it uses all keys",
 			       row->name);
 	else if (!is_for_scripts(row))
-		resp_call_fail(command, "ERR This Redis command is not allowed from script");
+		resp_call_fail(command, "ERR This Valkey command is not allowed from script");
 	else if (read_only && (row->flags & RESP_WRITE))
 		resp_call_fail(command, "ERR Write commands are not allowed from read-only scripts.");
 }
@@ -46,7 +45,7 @@ static void answer_check(struct resp_call *call)
 {
 	const struct resp_command *row = call->command;
 	if (!row) {
-		resp_call_fail(call, "ERR Invalid command passed to redis.acl_check_cmd()");
+		resp_call_fail(call, "ERR Invalid command passed to server.acl_check_cmd()");
 		return;
 	}
 	call->bucket = call->session->bucket.number;

@@ -251,9 +251,8 @@ static void put_table(struct writer *w)
 	} else if (convert_field(lua, "ok", LUA_TSTRING)) {
 		convert_put_line(w->out, '+', slice_str(lua_tostring(lua, -1)));
 	} else if (convert_field(lua, "double", LUA_TNUMBER)) {
-		char text[32];
-		snprintf(text, sizeof text, "%.17g", lua_tonumber(lua, -1));
-		put_typed(w, ',', slice_str(text));
+		char text[DECIMAL_DOUBLE_SIZE];
+		put_typed(w, ',', convert_format_number(lua_tonumber(lua, -1), text));
 	} else if (convert_field(lua, "big_number", LUA_TSTRING)) {
 		put_typed(w, '(', convert_to_slice(lua, -1));
 	} else if (!convert_field(lua, "verbatim_string", LUA_TTABLE) || !put_verbatim(w)) {
@@ -294,4 +293,9 @@ static void put_value(struct writer *w)
 void convert_put_value(lua_State *lua, bool client_resp3, bool script_resp3, struct buf *out)
 {
 	put_value(&(struct writer){.lua = lua, .out = out, .resp3 = client_resp3, .script_resp3 = script_resp3});
+}
+
+struct slice convert_format_number(lua_Number number, char text[DECIMAL_DOUBLE_SIZE])
+{
+	return __builtin_isnan(number) ? slice_str("nan") : decimal_format_double(number, text);
 }

@@ -7,6 +7,7 @@
 #include <lua.h>
 
 #include "base/buf.h"
+#include "base/decimal.h"
 
 static inline void convert_push_slice(lua_State *lua, struct slice bytes)
 {
@@ -49,5 +50,8 @@ void convert_put_line(struct buf *out, char type, struct slice text);
  * early once OUT exceeds SCRIPT_MESSAGE_SIZE_MAX.
  */
 void convert_put_value(lua_State *lua, bool client_resp3, bool script_resp3, struct buf *out);
+
+/** NUMBER with the fewest digits that keep its value, in TEXT or in static storage. */
+struct slice convert_format_number(lua_Number number, char text[DECIMAL_DOUBLE_SIZE]);
 
 #endif

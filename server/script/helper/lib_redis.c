@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table `redis`, with the functions, constants and error texts of Redis 7.0. */
+/* The table `server`, also called `redis`, with the functions, constants and error texts of Valkey. */
 #include <lua.h>
 
+#include "resp/resp_version.h"
 #include "server/script/helper/channel.h"
 #include "server/script/helper/convert.h"
 #include "server/script/helper/libraries.h"
 #include "server/script/helper/run.h"
 #include "server/script/script_source.h"
-
-#define REDIS_VERSION     "7.0.15"
-#define REDIS_VERSION_NUM 0x07000F
 
 enum { REPL_NONE, REPL_AOF, REPL_REPLICA, REPL_ALL };
 
@@ -35,20 +33,19 @@ static const char *draft_command(lua_State *lua, uint8_t flags)
 {
 	int count = lua_gettop(lua);
 	if (count == 0)
-		return "ERR Please specify at least one argument for this redis lib call";
+		return "ERR Please specify at least one argument for this call";
 	struct buf *out = channel_begin(SCRIPT_MSG_COMMAND, flags);
 	buf_append_le32(out, (uint32_t)count);
 	for (int i = 1; i <= count; i++) {
-		char digits[32];
+		char digits[DECIMAL_DOUBLE_SIZE];
 		struct slice argument;
 		if (lua_type(lua, i) == LUA_TNUMBER) {
 			/* Lua's own conversion keeps only 14 digits. */
-			snprintf(digits, sizeof digits, "%.17g", lua_tonumber(lua, i));
-			argument = slice_str(digits);
+			argument = convert_format_number(lua_tonumber(lua, i), digits);
 		} else if (lua_type(lua, i) == LUA_TSTRING) {
 			argument = convert_to_slice(lua, i);
 		} else {
-			return "ERR Lua redis lib command arguments must be strings or integers";
+			return "ERR Command arguments must be strings or integers";
 		}
 		if (out->size + argument.size > SCRIPT_MESSAGE_SIZE_MAX)
 			return "ERR the command is too large for a script";
@@ -129,12 +126,12 @@ static int redis_log(lua_State *lua)
 {
 	int count = lua_gettop(lua);
 	if (count < 2)
-		return raise_error(lua, "ERR redis.log() requires two arguments or more.");
+		return raise_error(lua, "ERR server.log() requires two arguments or more.");
 	if (!lua_isnumber(lua, 1))
 		return raise_error(lua, "ERR First argument must be a number (log level).");
 	int64_t level = convert_to_integer(lua_tonumber(lua, 1));
 	if (level < SCRIPT_LOG_DEBUG || level > SCRIPT_LOG_WARNING)
-		return raise_error(lua, "ERR Invalid debug level.");
+		return raise_error(lua, "ERR Invalid log level.");
 	if (logs == SCRIPT_LOGS_MAX)
 		return 0;
 	logs++;
@@ -155,7 +152,7 @@ static int redis_log(lua_State *lua)
 static int redis_setresp(lua_State *lua)
 {
 	if (lua_gettop(lua) != 1)
-		return raise_error(lua, "ERR redis.setresp() requires one argument.");
+		return raise_error(lua, "ERR server.setresp() requires one argument.");
 	int64_t version = convert_to_integer(lua_tonumber(lua, 1));
 	if (version != 2 && version != 3)
 		return raise_error(lua, "ERR RESP version must be 2 or 3.");
@@ -167,7 +164,7 @@ static int redis_setresp(lua_State *lua)
 static int redis_set_repl(lua_State *lua)
 {
 	if (lua_gettop(lua) != 1)
-		return raise_error(lua, "ERR redis.set_repl() requires two arguments.");
+		return raise_error(lua, "ERR server.set_repl() requires one argument.");
 	int64_t flags = convert_to_integer(lua_tonumber(lua, 1));
 	if (flags < REPL_NONE || flags > REPL_ALL)
 		return raise_error(
@@ -220,7 +217,8 @@ int lib_redis_open(lua_State *lua)
 		{"REPL_SLAVE", REPL_REPLICA},
 		{"REPL_REPLICA", REPL_REPLICA},
 		{"REPL_ALL", REPL_ALL},
-		{"REDIS_VERSION_NUM", REDIS_VERSION_NUM},
+		{"REDIS_VERSION_NUM", RESP_REDIS_VERSION_NUMBER},
+		{"VALKEY_VERSION_NUM", RESP_VALKEY_VERSION_NUMBER},
 	};
 	lua_newtable(lua);
 	luaL_register(lua, NULL, functions);
@@ -228,7 +226,11 @@ int lib_redis_open(lua_State *lua)
 		lua_pushinteger(lua, constants[i].value);
 		lua_setfield(lua, -2, constants[i].name);
 	}
-	lua_pushliteral(lua, REDIS_VERSION);
+	lua_pushliteral(lua, "kvd");
+	lua_setfield(lua, -2, "SERVER_NAME");
+	lua_pushliteral(lua, RESP_VALKEY_VERSION);
+	lua_setfield(lua, -2, "VALKEY_VERSION");
+	lua_pushliteral(lua, RESP_REDIS_VERSION);
 	lua_setfield(lua, -2, "REDIS_VERSION");
 	return 1;
 }

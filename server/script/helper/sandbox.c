@@ -311,12 +311,14 @@ void sandbox_open(lua_State *lua)
 	push_library(lua, luaopen_bit);
 	wrap(lua, "tohex", guard_tohex);
 	publish(lua, "bit");
-	static const luaL_Reg plain[] = {
-		{"cmsgpack", lib_cmsgpack_open}, {"struct", lib_struct_open}, {"redis", lib_redis_open}};
-	for (size_t i = 0; i < ARRAY_SIZE(plain); i++) {
-		push_library(lua, plain[i].func);
-		publish(lua, plain[i].name);
-	}
+	push_library(lua, lib_cmsgpack_open);
+	publish(lua, "cmsgpack");
+	push_library(lua, lib_struct_open);
+	publish(lua, "struct");
+	push_library(lua, lib_redis_open);
+	publish(lua, "redis");
+	lua_getglobal(lua, "redis");
+	sandbox_set_global(lua, "server");
 
 	lua_pushvalue(lua, LUA_GLOBALSINDEX);
 	lua_newtable(lua);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Each line of CASES is a script that must give the same bytes here and in Redis 7.0, in RESP2 and in RESP3. The
- * commands of a script go to the same Redis. In a line, "<LF>" stands for a line break.
+ * Each line of CASES is a script that must give the same bytes here and in Valkey 9.1, in RESP2 and in RESP3. The
+ * commands of a script go to the same Valkey. In a line, "<LF>" stands for a line break.
  *
  * usage: test_script_redis KVD_SCRIPT CASES
  */
@@ -16,6 +16,7 @@
 
 #include "base/fd.h"
 #include "resp/resp_reply.h"
+#include "server/script/script_source.h"
 #include "tests/unit/server/script/fixture.h"
 
 #define END_MARK "end of the reply"
@@ -27,7 +28,7 @@ static pid_t redis;
 static int connections[2]; /* RESP2 and RESP3 */
 static struct buf reply;
 
-/** Returns Redis's reply, in `reply`. */
+/** Returns Valkey's reply, in `reply`. */
 static struct slice ask(bool resp3, const struct slice *argv, uint32_t argc)
 {
 	static const char end[] = "$16\r\n" END_MARK "\r\n";
@@ -61,8 +62,7 @@ static int start_redis(void **state)
 	redis = fork();
 	if (redis == 0) {
 		prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-		/* The package redis-tools has the server under this name. */
-		execlp("redis-check-rdb", "redis-server", "--port", "0", "--unixsocket", address.sun_path, "--dir",
+		execlp("valkey-server", "valkey-server", "--port", "0", "--unixsocket", address.sun_path, "--dir",
 		       directory, "--save", "", "--logfile", "/dev/null", NULL);
 		_exit(1);
 	}
@@ -89,6 +89,19 @@ static int stop_redis(void **state)
 	return 0;
 }
 
+/** The error of a script has its SHA-1 only in kvd, where it helps to find the script. */
+static void drop_sha(struct buf *text, const char *source)
+{
+	char sha[SCRIPT_SHA_SIZE + 1], words[sizeof sha + sizeof ", "];
+	script_sha1(slice_str(source), sha);
+	size_t size = (size_t)snprintf(words, sizeof words, "%s, ", sha);
+	uint8_t *at = memmem(text->data, text->size, words, size);
+	if (!at)
+		return;
+	text->size -= size;
+	memmove(at, at + size, text->size - (size_t)(at - text->data));
+}
+
 static bool agrees(struct fixture *f, const char *source, bool resp3)
 {
 	struct slice eval[] = {slice_str("EVAL"), slice_str(source),   slice_str("1"),
@@ -101,19 +114,19 @@ static bool agrees(struct fixture *f, const char *source, bool resp3)
 	fixture_until(f, t.done);
 	flush_all();
 	struct slice expected = ask(resp3, eval, ARRAY_SIZE(eval));
+	drop_sha(&t.reply, source);
 	bool same = slice_equal(expected, buf_slice(&t.reply));
 	if (!same)
-		fprintf(stderr, "RESP%d: %s\n  Redis: %.*s\n  kvd:   %.400s\n", 2 + resp3, source,
+		fprintf(stderr, "RESP%d: %s\n  Valkey: %.*s\n  kvd:    %.400s\n", 2 + resp3, source,
 			(int)MIN(expected.size, (size_t)400), (const char *)expected.data, buf_cstr(&t.reply));
 	trial_release(&t);
 	return same;
 }
 
-static void scripts_reply_as_in_redis(void **state)
+static void scripts_reply_as_in_valkey(void **state)
 {
-	/* Later releases changed error texts, and their digits of floating-point numbers. */
 	ask(false, (struct slice[]){slice_str("INFO"), slice_str("server")}, 2);
-	bool reference = strstr(buf_cstr(&reply), "redis_version:7.0.");
+	assert_non_null(strstr(buf_cstr(&reply), "valkey_version:9.1."));
 	struct fixture f;
 	fixture_init(&f, (struct script_pool_options){.program = program, .time_max_us = USEC_PER_HOUR});
 	FILE *file = fopen(cases, "r");
@@ -121,10 +134,8 @@ static void scripts_reply_as_in_redis(void **state)
 	unsigned count = 0, wrong = 0;
 	for (char line[1024]; fgets(line, sizeof line, file);) {
 		line[strcspn(line, "\n")] = '\0';
-		if (!reference && strcmp(line, "-- Only Redis 7.0 from here on.") == 0)
-			break;
 #ifndef __x86_64__
-		/* Redis casts a number that is out of range here. kvd gives the result of x86-64 everywhere. */
+		/* Valkey casts a number that is out of range here. kvd gives the result of x86-64 everywhere. */
 		if (strstr(line, "-- x86-64"))
 			continue;
 #endif
@@ -147,6 +158,6 @@ int main(int argc, char **argv)
 	program = argv[1];
 	cases = argv[2];
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(scripts_reply_as_in_redis, start_redis, stop_redis)};
+		cmocka_unit_test_setup_teardown(scripts_reply_as_in_valkey, start_redis, stop_redis)};
 	return test_run("script_redis", tests);
 }
