@@ -3,6 +3,7 @@
 #include <kv/types.h>
 
 #include "client/api/call.h"
+#include "proto/keyhash.h"
 
 /* An update takes the options of a strong put. */
 static enum kv_status complete_options(const struct kv_client *client, uint16_t opcode,
@@ -229,18 +230,33 @@ enum kv_status kv_update(struct kv_client *client, const struct kv_options *opti
 	return status == KV_OK ? run_one(client, &what, options, ret_item, err) : status;
 }
 
-enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, struct kv_write_id *ret_id,
-			       struct kv_error *err)
+/** HASH is that of a key of the write, or 0. */
+static enum kv_status make_id(struct kv_client *client, uint64_t hash, unsigned timeout_ms,
+			      struct kv_write_id *ret_id, struct kv_error *err)
 {
 	struct call call;
 	enum kv_status status = options_check_timeout(timeout_ms, err);
 	if (status != KV_OK)
 		return status;
 	call_init(client, &call, OP_PUT, TARGET_CLOCK, RETRY_SAME, timeout_ms);
+	call.request.key_hash = hash;
 	status = call_run(client, &call, err);
 	if (status == KV_OK)
 		*ret_id = request_write_id(&call.request);
 	return status;
+}
+
+enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, struct kv_write_id *ret_id,
+			       struct kv_error *err)
+{
+	return make_id(client, /* hash= */ 0, timeout_ms, ret_id, err);
+}
+
+enum kv_status kv_write_id_new_for(struct kv_client *client, struct kv_slice key, unsigned timeout_ms,
+				   struct kv_write_id *ret_id, struct kv_error *err)
+{
+	enum kv_status status = call_check_sizes(&(struct call_what){.key = slice_in(key)}, err);
+	return status == KV_OK ? make_id(client, key_hash(slice_in(key)), timeout_ms, ret_id, err) : status;
 }
 
 /* ---- With a callback ---- */

@@ -13,6 +13,7 @@ client_sources += files(
   'pick.c',
   'progress.c',
   'recheck.c',
+  'record_place.c',
   'refused_retry.c',
   'request.c',
   'request_reply.c',

@@ -8,6 +8,7 @@
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
 #include "client/engine/recheck.h"
+#include "client/engine/record_place.h"
 #include "client/engine/refused_retry.h"
 #include "client/engine/request_inside.h"
 #include "proto/keyhash.h"
@@ -357,7 +358,7 @@ static void settle_clock(struct request *r)
 			request_give_up(r);
 		return;
 	}
-	r->msg.request.rid = request_id_make(r->lane.plain, r->engine->owner, REQUEST_SAVED);
+	record_place_saved(r);
 	request_set_error(r, KV_OK, "%s", "");
 	request_finish(r, false);
 }

@@ -99,7 +99,7 @@ struct request {
 	uint16_t partition;           /* TARGET_ROW */
 	node_id node;                 /* TARGET_NODE */
 	const char *address;          /* TARGET_ADDRESS; borrowed until done */
-	uint64_t key_hash;            /* TARGET_KEY */
+	uint64_t key_hash;            /* TARGET_KEY; for TARGET_CLOCK, see record_place_saved */
 	uint32_t
 		attempts_before; /* of a write whose rid and t0 are given; of a poll, its replies that had no room */
 	bool id_given;           /* by the caller, so the write may have been sent before */

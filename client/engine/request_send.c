@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Completes the message of a request for one try, with its time, deadline and attempt, and encodes it. See request.h. */
 #include "base/buf_try.h"
+#include "client/engine/record_place.h"
 #include "client/engine/request.h"
 #include "client/engine/request_inside.h"
 #include "client/link/credentials.h"
@@ -117,8 +118,11 @@ static void fill_identity(struct request *r, usec_t now_us)
 {
 	r->msg.request.attempt = attempt_number(r);
 
-	/* An ID records its user and level, so it may change only while no try can have had an effect. */
-	if (!r->maybe_applied && lane_is_held(&r->lane)) {
+	/* An ID records its user and level, and places a transaction's record. It may change only while no try can have had an effect. */
+	bool may_rename = !r->maybe_applied && lane_is_held(&r->lane);
+	if (may_rename && r->msg.opcode == OP_TXN) {
+		record_place_transaction(r, r->at->owner);
+	} else if (may_rename) {
 		lane_name(&r->lane, r->at->owner, &r->msg.request);
 		write_id_add_place(&r->msg, r->at->owner);
 	}

@@ -202,6 +202,7 @@
 	X(txnrelink, "a decision replaces the link of a transaction record to its parent")                         \
 	X(txnguess, "a linked transaction record is resolved without aborting its parent")                         \
 	X(txnshallow, "a read takes a linked transaction record for undecided")                                    \
+	X(txnanywhere, "the library leaves the replicas of a transaction's record to chance")                      \
 	X(txnhasty, "waiters end a lock after a fixed time, although its coordinator is at work")                  \
 	X(txnpair, "two tries of one request join the same group")                                                 \
 	X(txnsame, "the members of a group write a key under one version")                                         \

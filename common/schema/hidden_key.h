@@ -11,6 +11,7 @@
 #ifndef KV_SCHEMA_HIDDEN_KEY_H
 #define KV_SCHEMA_HIDDEN_KEY_H
 
+#include "base/bytes.h"
 #include "collection/page_key.h"
 
 #define STAGING_KEY_INFIX "\xff\xffkvd.load:"
@@ -35,6 +36,15 @@ enum { TXN_RECORD_PREFIX_SIZE = sizeof TXN_RECORD_PREFIX - 1, TXN_RECORD_KEY_SIZ
 
 /** Transaction records are the keys of this bucket that begin with a reserved prefix. */
 #define TXN_BUCKET UINT32_MAX
+
+/** The key of the record of the transaction whose request ID is CLIENT and SEQ, written into BYTES. */
+static inline struct slice txn_record_key_of(uint64_t client, uint64_t seq, uint8_t bytes[TXN_RECORD_KEY_SIZE])
+{
+	memcpy(bytes, TXN_RECORD_PREFIX, TXN_RECORD_PREFIX_SIZE);
+	store_le64(bytes + TXN_RECORD_PREFIX_SIZE, client);
+	store_le64(bytes + TXN_RECORD_PREFIX_SIZE + sizeof client, seq);
+	return slice_of(bytes, TXN_RECORD_KEY_SIZE);
+}
 
 static inline bool txn_record_is(uint32_t bucket, struct slice key)
 {

@@ -76,8 +76,5 @@ struct record record_committed(const struct record *rec)
 
 struct slice txn_record_key(struct request_id rid, uint8_t bytes[TXN_RECORD_KEY_SIZE])
 {
-	memcpy(bytes, TXN_RECORD_PREFIX, TXN_RECORD_PREFIX_SIZE);
-	store_le64(bytes + TXN_RECORD_PREFIX_SIZE, rid.client);
-	store_le64(bytes + TXN_RECORD_PREFIX_SIZE + sizeof rid.client, rid.seq);
-	return slice_of(bytes, TXN_RECORD_KEY_SIZE);
+	return txn_record_key_of(rid.client, rid.seq, bytes);
 }

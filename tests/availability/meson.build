@@ -16,4 +16,5 @@ python_tests += {
   'shop': {'args': [files('shop.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'slow_link': {'args': [files('slow_link.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'timelines': {'args': [files('timelines.py'), kvctl, kvd, files('../../docs/guide/availability.md')]},
+  'two_of_five': {'args': [files('two_of_five.py'), kvctl, kvd]},
 }

@@ -86,6 +86,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
+             'txnanywhere',  # tests/progress/check.py
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
              'batchcold', 'batchgap', 'batchunconfirmed', 'earlyfailed', 'earlyparts',  # test_batch_read.c

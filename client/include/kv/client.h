@@ -609,6 +609,14 @@ enum kv_status kv_append(struct kv_client *client, const struct kv_options *opti
 enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, struct kv_write_id *ret_id,
 			       struct kv_error *err);
 
+/**
+ * Like kv_write_id_new, for a write that has KEY among its keys. Use it for a transaction, or a command on several
+ * keys. The ID decides which nodes store the transaction's decision, and this call chooses the replicas of KEY. With
+ * an ID from kv_write_id_new, the transaction can fail while nodes are down although all its keys have a quorum.
+ */
+enum kv_status kv_write_id_new_for(struct kv_client *client, struct kv_slice key, unsigned timeout_ms,
+				   struct kv_write_id *ret_id, struct kv_error *err);
+
 /** Buffer size for kv_write_id_format with a key of that size, including the NUL. */
 #define KV_WRITE_TEXT_SIZE(key_size) (3 * (size_t)(key_size) + 52)
 
