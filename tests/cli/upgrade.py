@@ -11,6 +11,8 @@ import sys
 from helpers.cluster import Cluster, contains, equal, run_tests, wait_for
 
 NEXT = os.path.abspath(sys.argv[3])
+THIS_LEVEL = 13  # LEVEL_HIGHEST in base/feature.h
+NEXT_LEVEL = THIS_LEVEL + 1
 
 
 def start_next(ctl, node):
@@ -37,9 +39,9 @@ def wait_for_state(ctl, expected):
 
 def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     ctl.must('put', 'before', 'value', '-c', 'strong')
-    equal(state(ctl), ('final', 12, [12, 12, 12]))
+    equal(state(ctl), ('final', THIS_LEVEL, [THIS_LEVEL] * 3))
     upgrade(ctl, 'n1')
-    wait_for_state(ctl, ('rolling', 12, [13, 12, 12]))
+    wait_for_state(ctl, ('rolling', THIS_LEVEL, [NEXT_LEVEL, THIS_LEVEL, THIS_LEVEL]))
     contains(ctl.must('upgrade', 'status').decode(), 'only some nodes support a higher feature level')
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
     contains(found['versions.mixed'], 'n1 runs version next, but n2 runs version ')
@@ -54,26 +56,26 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
 def a_node_may_go_back_before_the_end(ctl):
     ctl.kill('n1')
     ctl.start('n1')
-    wait_for_state(ctl, ('final', 12, [12, 12, 12]))
+    wait_for_state(ctl, ('final', THIS_LEVEL, [THIS_LEVEL] * 3))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 
 def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     for node in 'n1', 'n2', 'n3':
         upgrade(ctl, node)
-    wait_for_state(ctl, ('ready', 12, [13, 13, 13]))
+    wait_for_state(ctl, ('ready', THIS_LEVEL, [NEXT_LEVEL] * 3))
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 13 to 14;')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), f'would raise the feature level from {THIS_LEVEL} to {NEXT_LEVEL};')
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
-    wait_for_state(ctl, ('final', 13, [13, 13, 13]))
+    wait_for_state(ctl, ('final', NEXT_LEVEL, [NEXT_LEVEL] * 3))
     contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'nothing: the cluster uses the highest feature level')
     ctl.kill('n3')
     code, _, talk = ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)
     equal(code != 0, True)
-    contains(talk, 'finalized at feature level 14')
+    contains(talk, f'finalized at feature level {NEXT_LEVEL}')
     start_next(ctl, 'n3')
-    wait_for_state(ctl, ('final', 13, [13, 13, 13]))
+    wait_for_state(ctl, ('final', NEXT_LEVEL, [NEXT_LEVEL] * 3))
     equal(ctl.must('get', 'before', '-c', 'strong'), b'value')
 
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/feature.h"
 #include "base/hash.h"
 #include "tests/cluster/plant.h"
 
@@ -102,7 +103,7 @@ static void an_old_store_opens_only_after_all_nodes_have_stopped(void **state)
 	cluster_start(c, 0);
 	process_spawn(&c->nodes[1]);
 	cluster_start(c, 2);
-	await_level(c, 12);
+	await_level(c, LEVEL_ADOPTED);
 	cluster_check_serves(c);
 }
 
@@ -125,7 +126,7 @@ static void a_silent_node_is_not_awaited_and_there_is_no_way_back(void **state)
 	process_resume(&c->nodes[2]);
 	install(c, 2);
 	cluster_start(c, 2);
-	await_level(c, 12);
+	await_level(c, LEVEL_ADOPTED);
 }
 
 static bool second_node_is_upgraded(void *arg)
@@ -137,7 +138,7 @@ static bool second_node_is_upgraded(void *arg)
 	struct kv_error err;
 	bool upgraded = false;
 	if (kv_nodes(client, &nodes, &count, &err) == KV_OK) {
-		upgraded = nodes[1].feature_level == 12;
+		upgraded = nodes[1].feature_level == LEVEL_HIGHEST;
 		kv_nodes_free(nodes);
 	}
 	kv_close(client, 0);
@@ -157,7 +158,7 @@ static void a_node_that_missed_the_last_finalize_joins_the_others(void **state)
 	}
 	harness_await(second_node_is_upgraded, c, TOLD_MS, "a later map, as after a finalize");
 	cluster_start(c, 0);
-	await_level(c, 11);
+	await_level(c, LEVEL_LOWEST);
 	cluster_check_serves(c);
 }
 

@@ -7,6 +7,7 @@
 
 #include <kv/admin.h>
 
+#include "base/feature.h"
 #include "tests/cluster/judge.h"
 
 enum { PROGRESS = 20, END_MS = 20000, TOLD_MS = 20000, REFUSED = 11 };
@@ -82,10 +83,9 @@ static bool is_finalized(void *arg)
 	return level_of(t->cluster) == t->levels[0];
 }
 
-/** C runs the release BEFORE at the level LOW. NULL stands for the build under test. */
-static void roll(struct cluster *c, uint32_t low, const char *before, const char *next)
+/** C runs the release BEFORE at the level LOW, and NEXT supports HIGH. NULL stands for the build under test. */
+static void roll(struct cluster *c, uint32_t low, uint32_t high, const char *before, const char *next)
 {
-	const uint32_t high = low + 1;
 	struct load *load = load_start(c, &(struct load_options){.prefix = "upgrade", .clocks_are_right = true});
 	assert_int_equal(level_of(c), low);
 	replace(c, 0, next);
@@ -130,13 +130,14 @@ static void run_before(struct process *p, unsigned index) { p->kvd = harness_arg
 static void nodes_go_to_this_release_and_back_until_that_is_finalized(void **state)
 {
 	assert_non_null(harness_argument(1));
-	roll(cluster_new(&(struct cluster_options){.prepare = run_before}), 11, harness_argument(1), NULL);
+	roll(cluster_new(&(struct cluster_options){.prepare = run_before}), LEVEL_LOWEST, LEVEL_HIGHEST,
+	     harness_argument(1), NULL);
 }
 
 static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void **state)
 {
 	assert_non_null(harness_argument(2));
-	roll(cluster_new(NULL), 12, NULL, harness_argument(2));
+	roll(cluster_new(NULL), LEVEL_HIGHEST, LEVEL_HIGHEST + 1, NULL, harness_argument(2));
 }
 
 int main(int argc, char **argv)
