@@ -20,11 +20,15 @@ foreach name : ['even', 'faults', 'gc', 'kept', 'members', 'mutants', 'regions',
 endforeach
 
 #Transactions, as a layer above an atomic register.
-foreach model : ['txn', 'link', 'chain', 'mark', 'base', 'pages', 'batch', 'offer', 'held', 'derived', 'foreign', 'merge', 'deletions']
+foreach model : ['txn', 'link', 'chain', 'mark', 'base', 'pages', 'batch', 'offer', 'held', 'derived', 'foreign', 'merge', 'deletions', 'locks']
   exe = executable('kvmodel_' + model, files(model + '.cc'), include_directories: root_inc, install: false,
     cpp_args: model_args, link_args: model_link_args, override_options: model_options)
   foreach name : [model, model + '_mutants']
     test('model_' + name, python, args: ['-B', files('run.py'), exe, files('scenarios' / name + '.txt')],
       suite: 'model', protocol: 'tap', timeout: 180)
   endforeach
+  if model == 'locks'
+    test('model_locks_long', python, args: ['-B', files('run.py'), exe, files('scenarios/locks_long.txt')],
+      suite: 'model_long', protocol: 'tap', timeout: 7200)
+  endif
 endforeach
