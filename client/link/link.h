@@ -323,6 +323,9 @@ static inline usec_t link_quorum_us(const struct link *link) { return link->quor
 /** True if the node's last answer to a PING said that some key has no quorum. */
 bool link_lacks_quorum(const struct link *link);
 
+/** The same, in a cluster in which other keys have other replicas, and so may still have theirs. */
+bool link_serves_only_some_keys(const struct link *link);
+
 /** Pings the nodes that can say so, unless that was done a moment ago. */
 void link_ask_quorums(struct link_set *set, usec_t now_us);
 

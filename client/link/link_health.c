@@ -191,6 +191,12 @@ bool link_lacks_quorum(const struct link *link)
 	return link->unsound_us != 0 && link->quorum_us == 0 && link_is_open(link);
 }
 
+bool link_serves_only_some_keys(const struct link *link)
+{
+	const struct map_desc *map = link->set->map;
+	return link_lacks_quorum(link) && map && map->node_count > map->replicas;
+}
+
 void link_ask_quorums(struct link_set *set, usec_t now_us)
 {
 	if (now_us < set->quorums_asked_us + QUORUMS_ASK_MS * USEC_PER_MSEC)

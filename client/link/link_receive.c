@@ -21,11 +21,14 @@ struct link_try *link_find_sent(const struct link *link, uint64_t id)
 }
 
 /* A result that is no error but has retry_after_ms reports a backlog. */
-static bool reports_backlog(const struct msg_result *result)
+static bool reports_backlog(const struct link *link, const struct msg_result *result)
 {
 	if (status_class(result->status) == STATUS_DONE)
 		return result->retry_after_ms > 0;
-	return result->status == KV_OVERLOADED || result->busy;
+
+	/* It may only have waited for the lock of a transaction that lacks a quorum, and sending less would not help. */
+	bool has_queued = result->busy && !link_serves_only_some_keys(link);
+	return result->status == KV_OVERLOADED || has_queued;
 }
 
 static void link_note_load(struct link *link, const struct link_try *t, const struct msg_result *result)
@@ -36,7 +39,7 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 		latency_add(&link->operation_latency, now_us - t->sent_us);
 		link_survey_operation(link, now_us);
 	}
-	if (reports_backlog(result))
+	if (reports_backlog(link, result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)
 		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);
@@ -153,7 +156,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
 			link->abandoned--;
 		/* If all replies are late, only these can stop the load that makes them so. Each one counts. */
-		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(&m->result))
+		if (opcode_has(m->opcode, IS_OPERATION) && reports_backlog(link, &m->result))
 			congestion_warn(&link->congestion, USEC_NEVER, clock_mono_us());
 		if (m->opcode == OP_PING)
 			link_note_quorum(link, &m->result);

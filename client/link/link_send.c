@@ -84,9 +84,13 @@ static struct link_try *next_in_overload(const struct link *link, const struct i
 	return t;
 }
 
-static bool fits_congestion_window(const struct link *link, const struct link_try *t)
+static bool fits_congestion_window(const struct link *link, const struct link_try *t, usec_t now_us)
 {
 	if (!is_operation(t) || congestion_has_room(&link->congestion))
+		return true;
+
+	/* Requests without a quorum keep their place until they time out. They are no load, and must not shut out the others. */
+	if (link_serves_only_some_keys(link) && !link_is_overloaded(link, now_us))
 		return true;
 
 	/* Other lanes may fill the window for seconds, with requests that wait for a lock. */
@@ -119,7 +123,7 @@ static struct link_try *most_pressed(const struct link *link, struct link_try *f
 static struct link_try *next_of_lane(struct link *link, const struct ilist *lane, usec_t now_us)
 {
 	struct link_try *t = try_of(ilist_first(lane));
-	if (t && !fits_congestion_window(link, t)) {
+	if (t && !fits_congestion_window(link, t, now_us)) {
 		link->held_back = true;
 		return NULL;
 	}
