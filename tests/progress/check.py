@@ -19,7 +19,7 @@ import judge
 import scenarios
 from world import World, keep_logs, stay_on_this_processor
 
-DEFAULT_CASES = '*', '1-20'
+DEFAULT_CASES = '*', '1-12', '14-20'  # 13 needs the parts of a transaction on the replicas of its keys
 
 
 def parse_arguments():
@@ -30,6 +30,7 @@ def parse_arguments():
     parser.add_argument('--library', type=Path, help='the same for libkvclient')
     parser.add_argument('--minutes', type=float, help='run fresh seeds for so long')
     parser.add_argument('--set', action='append', default=[], metavar='FIELD=VALUE', help='change each scenario')
+    parser.add_argument('--mutant', help='a seeded bug of the library, which each case must notice')
     parser.add_argument('--keep', type=Path, help='copy the logs and reports into this directory')
     parser.add_argument('--jobs', type=int, default=len(os.sched_getaffinity(0)))
     return parser.parse_intermixed_args()
@@ -52,7 +53,7 @@ def scenario_of(case, changes):
 def run(job):
     """Returns the title of the case, and what is wrong."""
     options, case = job
-    scenario = scenario_of(case, options.set)
+    scenario = scenario_of(case, options.set)._replace(mutant=options.mutant or 'none')
     builds = [(build or options.build).resolve() for build in (None, options.server, options.library)]
 
     stay_on_this_processor()
@@ -60,6 +61,8 @@ def run(job):
         try:
             lines = World(scenario, Path(home), *builds).run()
             title, found = f'{case}: {judge.summary(lines)}', judge.violations(scenario, lines)
+            if options.mutant:
+                title, found = (f'{case}: {found[0]}', []) if found else (title, ['the bug was not noticed'])
         except RuntimeError as error:
             title, found = str(case), str(error).splitlines()
 

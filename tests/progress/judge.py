@@ -15,8 +15,11 @@ LASTING_FAULTS = *SUDDEN_FAULTS, 'stop'
 NOTICE_MS = 100  # until the other nodes know of one
 ONE_ROUND_WRITES = 'put', 'del'
 REGISTER_WRITES = *ONE_ROUND_WRITES, 'create'
+READS = 'audit', 'census', 'scan', 'WIDE_MGET'  # of several keys
 LOCAL_KINDS = 'local_get', 'local_put'
 JUST_MOVING_PCT = 10
+RECIPE_WAITS_MS = {'lock': 1000, 'once': 2000}  # as in caller/recipes.c
+PORT_TIMEOUT_MS = 10_000  # of a command, whose kind is in capitals
 
 BYSTANDERS = 'timed', 'before', 'after'
 NO_QUORUM_TIMEOUTS = 3  # the stated bound for a call without a quorum
@@ -25,7 +28,7 @@ EVENT_MS_MAX = 3000  # from a write to its event, without faults
 SLOWER_MEAN, SLOWER_SLOWEST, SLOWER_MS = 1.4, 2.5, 2  # factors and a margin, for the requests after the calm
 
 Request = collections.namedtuple(
-    'Request', 'kind client key start_ms took_ms settled_ms timeout_ms status outcome message')
+    'Request', 'kind client key start_ms took_ms settled_ms timeout_ms status outcome keys message')
 Note = collections.namedtuple('Note', 'what at_ms text')
 
 
@@ -48,29 +51,41 @@ def default_timeout_ms(scenario):
     return 1000 + 8 * scenario.rtt_ms + scenario.size // (2 << 20) * 1000
 
 
-def quorum_groups(scenario, request_kind):
-    """Yields sets of nodes that a request depends on, and how many of each take a quorum from some key."""
-    if not scenario.layout:
+def keys_of(request):
+    """The keys that it names, and for each a bit for each replica."""
+    return {key: int(bits) for key, _, bits in (word.rpartition('=') for word in request.keys.split())}
+
+
+def quorum_groups(scenario, request):
+    """Yields sets of nodes that REQUEST depends on, and how many of each take its quorum. None stands for any."""
+    if not scenario.layout and not request:
         yield range(scenario.nodes), 2
         return
 
+    if not scenario.layout:
+        for bits in set(keys_of(request).values()):
+            yield [node for node in range(scenario.nodes) if bits >> node & 1], (bits.bit_count() + 1) // 2
+        return
+
+    # The replicas may change, so any key may be affected.
     regions = scenario.regions()
     sizes = [min(len(members), 3) for members in regions]
     if scenario.replicas_before != scenario.replicas_after:
         sizes[scenario.resized] = min(scenario.replicas_before, scenario.replicas_after)
 
-    if request_kind in LOCAL_KINDS:
+    kind = request and request.kind
+    if kind in LOCAL_KINDS:
         yield regions[0], (sizes[0] + 1) // 2
         return
 
     yield range(scenario.nodes), (sum(sizes) + 1) // 2
-    if request_kind == 'each_put':
+    if kind == 'each_put':
         yield from ((members, (max(size, 1) + 1) // 2) for members, size in zip(regions, sizes))
 
 
-def outage(scenario, kinds=None, request_kind=None):
-    """From when until when so many nodes have faults at once that keys may lack a quorum. None: never."""
-    for members, count in quorum_groups(scenario, request_kind):
+def outage(scenario, kinds=None, request=None):
+    """From when until when so many nodes have faults that a key of REQUEST lacks a quorum. None: never."""
+    for members, count in quorum_groups(scenario, request):
         faults = [f for f in scenario.faults() if f.node in members and (not kinds or f.kind in kinds)]
         for together in itertools.combinations(faults, count):
             if len({fault.node for fault in together}) == count:
@@ -78,9 +93,13 @@ def outage(scenario, kinds=None, request_kind=None):
     return None
 
 
-def meets_outage(scenario, start_ms, end_ms, request_kind=None):
-    span = outage(scenario, request_kind=request_kind)
+def meets_outage(scenario, start_ms, end_ms, request=None):
+    span = outage(scenario, request=request)
     return bool(span) and end_ms >= span[0] and start_ms <= span[1] + RETURN_MS
+
+
+def lacks_quorum(scenario, request):
+    return meets_outage(scenario, request.start_ms, end_of(request), request)
 
 
 def meets_fault(scenario, start_ms, end_ms):
@@ -102,7 +121,7 @@ def has_true_result(scenario, request):
 
 def may_fail(scenario, request):
     """The guarantee is for a working quorum and default timeouts."""
-    if meets_outage(scenario, request.start_ms, end_of(request), request.kind):
+    if lacks_quorum(scenario, request):
         return True
 
     # A bystander's timeout is enough for anything but a fault, so it must not fail behind the load.
@@ -114,7 +133,7 @@ def may_fail(scenario, request):
 
     # kv_outcome needs a quorum, like any other call.
     if request.outcome == 'unknown':
-        return meets_outage(scenario, end_of(request), request.settled_ms)
+        return meets_outage(scenario, end_of(request), request.settled_ms, None if scenario.layout else request)
     return request.outcome in SETTLED
 
 
@@ -127,7 +146,7 @@ def refused_retries(scenario, requests):
 
 def behind_each(scenario, requests):
     """A client's writes of a key keep their order, so a local one waits for its own write that lacks a region."""
-    stuck = [r for r in requests if r.kind == 'each_put' and meets_outage(scenario, r.start_ms, end_of(r), r.kind)]
+    stuck = [r for r in requests if r.kind == 'each_put' and lacks_quorum(scenario, r)]
     timed_out = [r for r in requests if r.kind == 'local_put' and r.outcome != 'unknown' and r.status in TIMEOUTS]
     return [r for r in timed_out
             if any((s.client, s.key) == (r.client, r.key) and s.start_ms <= r.start_ms < end_of(s) for s in stuck)]
@@ -175,16 +194,50 @@ def collisions(scenario, requests):
             if (r.client, r.key) in lines and r.kind in REGISTER_WRITES and r.status in TIMEOUTS]
 
 
+def overlap(one, other):
+    return one.start_ms <= end_of(other) and other.start_ms <= end_of(one)
+
+
+def behind_locks(scenario, requests):
+    """The exception "locked key": a transaction that lacks a quorum for one key holds its other keys meanwhile."""
+    span = None if scenario.layout else outage(scenario)
+    if not span:
+        return []
+
+    # Its own keys may have lost their quorum while it was being decided. Then it holds them to the end.
+    def as_holder(request):
+        is_stranded = request.start_ms <= span[0] and request.outcome not in ('committed', 'not_applied')
+        return request._replace(took_ms=span[1] + RETURN_MS - request.start_ms) if is_stranded else request
+
+    users = collections.defaultdict(dict)  # of each key, by id
+    for request in requests:
+        for key in keys_of(request):
+            users[key][id(request)] = request
+
+    holders = [as_holder(r) for r in requests if len(keys_of(r)) > 1 and r.kind not in READS
+               and not has_true_result(scenario, r) and lacks_quorum(scenario, r)]
+    waiters = {}
+    while holders:
+        holder = holders.pop()
+        found = {number: r for key in keys_of(holder) for number, r in users[key].items()
+                 if number not in waiters and overlap(r, holder)}
+        waiters.update(found)
+
+        # A transaction that waits holds keys too.
+        holders += [r for r in found.values() if len(keys_of(r)) > 1 and r.kind not in READS]
+
+    return [r for r in waiters.values() if r.status in TIMEOUTS and not lacks_quorum(scenario, r)]
+
+
 def failures(scenario, requests):
-    exceptions = refused_retries, behind_each, behind_new_replica, collisions
+    exceptions = refused_retries, behind_each, behind_new_replica, collisions, behind_locks
     excepted = {id(request) for exception in exceptions for request in exception(scenario, requests)}
     if 0 <= scenario.excepted_max < len(excepted):
         yield f'{len(excepted)} requests needed an exception'
 
     groups = collections.defaultdict(list)
     for request in requests:
-        is_excused = may_fail(scenario, request) or id(request) in excepted
-        if not has_true_result(scenario, request) and not is_excused:
+        if not (has_true_result(scenario, request) or id(request) in excepted or may_fail(scenario, request)):
             groups[request.status, request.outcome].append(request)
 
     for (status, outcome), group in groups.items():
@@ -203,11 +256,20 @@ def delays(scenario, requests):
     if late:
         yield worst_of(late, 'outlasted their timeouts')
 
+    held_up = [r for r in requests if 0 < scenario.quorum_bound_ms < r.took_ms and not lacks_quorum(scenario, r)]
+    if held_up:
+        yield worst_of(held_up, f'took over {scenario.quorum_bound_ms} ms with a quorum')
+
     if scenario.victims > 1 and not scenario.layout:
         requests = [request for request in requests if not has_true_result(scenario, request)]
     slow = [request for request in requests if scenario.bound_ms and request.took_ms > scenario.bound_ms]
     if len(slow) * 100 > len(requests) * scenario.slow_pct:
         yield worst_of(slow, f'took over {scenario.bound_ms} ms')
+
+
+def bound_without_quorum_ms(scenario, request):
+    timeout_ms = PORT_TIMEOUT_MS if request.kind.isupper() else default_timeout_ms(scenario)
+    return NO_QUORUM_TIMEOUTS * timeout_ms + RECIPE_WAITS_MS.get(request.kind, 0)
 
 
 def waits_without_quorum(scenario, requests):
@@ -216,17 +278,16 @@ def waits_without_quorum(scenario, requests):
     if not span:
         return
 
-    bound_ms = NO_QUORUM_TIMEOUTS * default_timeout_ms(scenario)
     served_ms, slow = collections.defaultdict(float), []
     for request in sorted(requests, key=lambda r: (r.start_ms, r.took_ms)):
         waited_ms = min(end_of(request), span[1]) - max(request.start_ms, span[0], served_ms[request.client])
-        if waited_ms > bound_ms and not request.timeout_ms:
+        if waited_ms > bound_without_quorum_ms(scenario, request) and not request.timeout_ms:
             slow.append(request)
         if has_true_result(scenario, request) and end_of(request) < span[1]:
             served_ms[request.client] = max(served_ms[request.client], end_of(request))
 
     if slow:
-        yield worst_of(slow, f'waited for over {bound_ms} ms without a quorum')
+        yield worst_of(slow, f'waited for over {NO_QUORUM_TIMEOUTS} timeouts without a quorum')
 
 
 def lasting_slowness(scenario, requests):

@@ -9,10 +9,9 @@ import math
 import random
 from typing import NamedTuple
 
-from scenarios import Fault, arguments_of, describe, regions_of
+from scenarios import FOR_EVER_MS, Fault, arguments_of, describe, regions_of
 
 TIMEOUT_MS_MIN, TIMEOUT_MS_MAX = 50, 60_000
-FOR_EVER_MS = 3_600_000
 SHIFT_MS_MAX = 100
 
 SIZE_MIN, SIZE_USUAL_MAX, SIZE_MAX = 10, 10_000, 4_000_000

@@ -5,6 +5,8 @@ import itertools
 import random
 from typing import NamedTuple
 
+FOR_EVER_MS = 3_600_000  # of a fault that outlasts every request
+
 
 class Fault(NamedTuple):
     kind: str
@@ -31,6 +33,7 @@ def regions_of(layout):
 
 class Scenario(NamedTuple):
     seed: int = 1
+    mutant: str = 'none'  # a seeded bug of the library
 
     # The cluster. Its nodes are in three zones, and the clients are in the first.
     nodes: int = 3
@@ -52,6 +55,8 @@ class Scenario(NamedTuple):
     alternates: int = 0  # every second burst is one request
     keys: int = 1
     hot_keys: int = 0  # get half of the requests
+    spared_pct: int = 0  # of the keys are sure to keep their quorum (caller/keys.h)
+    width: int = 8  # keys of the larger transactions
     size: int = 16
     timeout_ms: int = 0  # 0: the default
     timed_pct: int = 100  # of the requests have that timeout, and the others the default
@@ -85,6 +90,7 @@ class Scenario(NamedTuple):
     # At most slow_pct of the requests take longer than bound_ms, if that is set.
     bound_ms: int = 0
     slow_pct: int = 0
+    quorum_bound_ms: int = 0  # for every request whose keys have their quorums
 
     # At most so many requests fail by one of the exceptions that the judge knows. -1: any number.
     excepted_max: int = -1
@@ -95,7 +101,8 @@ class Scenario(NamedTuple):
 
     def command(self):
         healed_ms = max((fault.end_ms for fault in self.faults()), default=0)
-        return ['progress_caller', *arguments_of(self), f'healed_ms={healed_ms}']
+        victim_bits = sum({1 << fault.node for fault in self.faults()})
+        return ['progress_caller', *arguments_of(self), f'healed_ms={healed_ms}', f'victim_bits={victim_bits}']
 
     def shards_of(self, node):
         return self.shards
@@ -212,6 +219,17 @@ NAMED.update({
 NAMED['conditions_keep_their_order'] = Scenario(
     mix='step,step,step,step,reset', size=2000, work_ns=2, clients=4, keys=20, requests=400, burst=160,
     period_ms=20, timeout_ms=300, timed_pct=50, forwards=1, hedges=0, fault='mute', fault_at_ms=10, fault_ms=400)
+
+
+# Two of five nodes fail for good, and take the quorum of some partitions with them.
+MINORITY = Scenario(nodes=5, fault='kill', victim=1, victims=2, fault_at_ms=200, fault_ms=FOR_EVER_MS, clients=2,
+                    keys=60, spared_pct=100, requests=150, burst=3, period_ms=20)
+NAMED.update({
+    'minority_transfers': MINORITY._replace(mix='transfer,audit,add', warm=0),
+    'minority_leaves_room_in_the_window': MINORITY._replace(mix='add,get', fault='freeze', fault_at_ms=0, clients=1,
+                                                            spared_pct=0, keys=400, requests=400, burst=10,
+                                                            quorum_bound_ms=200),
+})
 
 
 def in_regions(scenario, layout):
@@ -335,9 +353,48 @@ def regions_seed(seed):
                              calm_ms=0)
 
 
+WIDE_TRANSACTIONS = 'payroll,census'
+PORT_TRANSACTIONS = 'WIDE_MSET,WIDE_MGET,PIPELINE,MULTI'
+RECIPES = 'lock,rate,sliding,once,saga'
+MINORITY_STEPS_MAX = 3000  # on the keys of wide transactions, which keeps a seed short
+MINORITY_LOAD_MS = 4000  # of which the nodes need the first 1.5 s to notice the loss
+
+
+def draw_minority_load(draw):
+    """Transactions of all sizes through the library or the Redis port, or recipes."""
+    subject = draw.choice(['small', 'small', 'wide', 'wide', 'upload', 'port', 'port', 'port', 'recipes'])
+    if subject == 'small':
+        kinds = ['transfer', *draw.sample(f'{REGISTERS},{TRANSACTIONS},{COLLECTIONS}'.split(','), 4)]
+        return dict(mix=','.join(kinds), keys=draw.choice([8, 60, 400]), requests=300)
+    if subject == 'upload':
+        return dict(mix='upload,transfer,add', keys=60, requests=30, work_ns=2)
+    if subject == 'recipes':
+        return dict(mix=RECIPES, keys=draw.choice([8, 60]), requests=100)
+
+    width = draw.choice([3, 8, 40, 140, 300])
+    kinds = f'{WIDE_TRANSACTIONS},payroll,transfer,add' if subject == 'wide' else f'{PORT_TRANSACTIONS},{PORT}'
+    return dict(mix=kinds, width=width, keys=width * draw.choice([4, 40]),
+                requests=min(2 * MINORITY_STEPS_MAX // width, 200))
+
+
+def minority_seed(seed):
+    """Five to seven nodes, of which two or three fail for good: before the load, or under it."""
+    draw = random.Random(f'minority of {seed}')
+    nodes = draw.choice([5, 5, 6, 7])
+    scenario = MINORITY._replace(
+        seed=seed, nodes=nodes, shards=draw.choice([1, 1, 1, 2]), rtt_ms=draw.choice([0, 0, 2, 8]),
+        fault=draw.choice(['kill', 'kill', 'stop', 'freeze', 'cut']), victim=draw.randrange(nodes),
+        victims=draw.randint(2, (nodes - 1) // 2), fault_at_ms=draw.choice([0, draw.randrange(500)]),
+        clients=draw.choice([1, 2, 4]), warm=draw.choice([0, 1]), forwards=int(draw.random() < 0.15),
+        spared_pct=draw.choice([0, 70, 100, 100]), burst=draw.choice([1, 4, 10]), **draw_minority_load(draw))
+    return scenario._replace(period_ms=MINORITY_LOAD_MS * scenario.burst // scenario.requests)
+
+
 def of_seed(seed):
     if seed % 7 == 0:
         return regions_seed(seed)
+    if seed % 7 == 6:
+        return minority_seed(seed)
 
     scenario, draw = plain_seed(seed), random.Random(f'more of {seed}')
     scenario = scenario._replace(calm_ms=CALM_MS, forwards=int(draw.random() < 0.15),

@@ -96,8 +96,8 @@ void setup_form_cluster(struct kv_client *client)
 {
 	char texts[NODE_COUNT_MAX][NAME_SIZE];
 	const char *peers[NODE_COUNT_MAX];
-	struct kv_cluster_spec spec = {sizeof spec, .partitions = 16, .name = "progress", .peer_addresses = peers,
-				       .address_count = setup_number("nodes")};
+	struct kv_cluster_spec spec = {sizeof spec, .partitions = PARTITION_COUNT, .name = "progress",
+				       .peer_addresses = peers, .address_count = setup_number("nodes")};
 	KV_ASSERT(spec.address_count <= NODE_COUNT_MAX);
 	for (uint32_t i = 0; i < spec.address_count; i++) {
 		snprintf(texts[i], sizeof texts[i], "127.0.0.1:%u", PEER_PORT + i);

@@ -12,6 +12,8 @@
 #include "base/types.h"
 
 enum {
+	PARTITION_BITS = 4,
+	PARTITION_COUNT = 1 << PARTITION_BITS,
 	SETUP_MS = 20000,
 	SETTLE_US = 2000000, /* in which the nodes measure their distances */
 	REPEATS_MAX = 600,

@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 
 import differences
-from programs import FOR_EVER_MS, Job, Program
-from scenarios import Fault
+from programs import Job, Program
+from scenarios import FOR_EVER_MS, Fault
 from world import World, stay_on_this_processor
 
 BURST = Job('put', 'async', width=8000, keys=8000, level='strong', start_ms=100, timeout_ms=5000)

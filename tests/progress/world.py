@@ -16,6 +16,7 @@ import sys
 from pathlib import Path
 
 from network import LAN_RATE, Clock, Host, Network
+from scenarios import FOR_EVER_MS
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / 'bench'))
 
@@ -25,6 +26,7 @@ MS = 1000
 TURN_TIME = 30
 SYNC_TIME = 1000
 RUN_TIME_MAX = 900 * SECOND
+LINE_SIZE_MAX = 100  # of what a program prints
 PORTS = {'client': 7001, 'peer': 7101, 'redis': 7301}  # of the first node; they are only names of files
 
 STALL_TIME, STALL_PERIOD = 300 * MS, SECOND
@@ -186,6 +188,21 @@ class World:
         if fault in ('kill', 'stop'):
             self.clock.at(now + length, functools.partial(self.start_node, i))
 
+    def end_lasting_faults(self, output):
+        """A node that is down for good is restarted once the last request has ended."""
+        victims = [fault.node for fault in self.scenario.faults() if fault.end_ms >= FOR_EVER_MS]
+        if not victims:
+            return
+
+        self.await_line('the load to end', output)
+        for i in victims if self.caller.process else ():
+            self.nodes[i].busy_until = self.nodes[i].cut_until = 0
+            self.start_node(i)
+
+    def await_line(self, what, output):
+        self.run_until(what, lambda: select.select([output], [], [], 0)[0])
+        output.recv(LINE_SIZE_MAX)
+
     def run_until(self, what, happened):
         while not happened():
             if self.clock.now > START_TIME + RUN_TIME_MAX:
@@ -207,7 +224,7 @@ class World:
             self.caller.start([str(self.tools / 'tests/progress' / program), *arguments],
                               LD_LIBRARY_PATH=str(self.library / 'client'))
             output = self.caller.process.io
-            self.run_until('the load to begin', lambda: select.select([output], [], [], 0)[0])
+            self.await_line('the load to begin', output)
 
             self.work_ns = scenario.work_ns
             self.caller.rate = scenario.client_mbit / 8 or LAN_RATE
@@ -216,6 +233,7 @@ class World:
             for fault in scenario.faults():
                 self.clock.at(self.clock.now + fault.start_ms * MS, functools.partial(self.begin_fault, fault))
 
+            self.end_lasting_faults(output)
             self.run_until('the requests to end', lambda: not self.caller.process)
             return (self.caller.home / 'report').read_text().splitlines()
         finally:

@@ -6,12 +6,12 @@
  * with the safety checkers that suit it. scenarios.py describes the arguments, and judge.py reads the file `report`, which has these lines,
  * separated by tabs:
  *
- *   request KIND CLIENT KEY START_US TOOK_US TIMEOUT_MS STATUS OUTCOME MESSAGE
+ *   request KIND CLIENT KEY START_US TOOK_US SETTLED_US TIMEOUT_MS STATUS OUTCOME KEYS MESSAGE
  *   note WHAT AT_US TEXT
  *   violation MESSAGE
  *
- * OUTCOME is `certain`, `not_accepted`, `reply_lost`, or what kv_outcome says of a write in doubt. All clients share one event loop. A
- * failure of the setup ends the process.
+ * OUTCOME is `certain`, `not_accepted`, `reply_lost`, or what kv_outcome says of a write in doubt. KEYS are those that the request
+ * names, with their replicas (keys.h). All clients share one event loop. A failure of the setup ends the process.
  */
 #ifndef KV_TESTS_PROGRESS_CALLER_LOAD_H
 #define KV_TESTS_PROGRESS_CALLER_LOAD_H
@@ -20,10 +20,11 @@
 #include <kv/txn.h>
 
 #include "base/rng.h"
+#include "tests/progress/caller/keys.h"
 #include "tests/progress/setup.h"
 #include "verify/history.h"
 
-enum { CLIENTS_MAX = 16, KEY_TEXT_SIZE = 24, FINAL_READS_MAX = 64 };
+enum { CLIENTS_MAX = 16, FINAL_READS_MAX = 64 };
 
 struct load {
 	struct event_base *base;
@@ -31,6 +32,7 @@ struct load {
 	struct kv_client *clients[CLIENTS_MAX];
 	struct kv_client *blocking; /* for the setup and the final reads */
 	uint32_t client_count, key_count, value_size;
+	uint32_t width; /* keys of a large transaction */
 	uint32_t count; /* of all requests */
 	struct kv_options plain,
 		locking; /* strong requests in a bucket without transactions, and in one with them */
@@ -49,6 +51,7 @@ struct call {
 	/* Set by its family. */
 	uint32_t index; /* in the family's history */
 	char key_text[KEY_TEXT_SIZE];
+	struct buf keys; /* by keys_list, if it names others than `key_text` */
 	bool is_weak;
 	enum kv_acks acks;
 	enum kv_replies replies;
@@ -76,19 +79,27 @@ struct family {
 	bool (*judge)(struct verdict *v);
 };
 
-extern const struct family registers, transactions, collections, conditions, redis_port;
+extern const struct family registers, transactions, collections, conditions, redis_port, recipes;
 
 void call_ended(struct kv_client *client, const struct kv_error *error, const struct kv_item *item, void *arg);
 
 /** Names the key of CALL, whose number follows PREFIX. */
 struct kv_slice call_key(struct call *call, const char *prefix);
 
+/** Names one of the several keys of CALL. The name is valid until the next one is made. */
+struct kv_slice call_add_key(struct call *call, const char *prefix, uint32_t number);
+
 enum history_outcome call_outcome(const struct call *call);
 
 /** The final reads go one at a time, so of thousands of keys they take every so many. */
 static inline uint32_t load_stride(void) { return 1 + load.key_count / FINAL_READS_MAX; }
 
+static inline uint32_t load_key_after(uint32_t key, uint32_t distance) { return (key + distance) % load.key_count; }
+
 void load_submit(const struct kind *kind, uint32_t client, uint32_t key);
+
+/** Blocks until every node has confirmed the bucket of `locking`. */
+void load_await_transactions(void);
 
 /** These run the event loop. */
 void load_await_calls(void);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/mutant.h"
 #include "tests/progress/caller/bystanders.h"
 #include "tests/progress/caller/load.h"
 
@@ -17,7 +18,8 @@ enum {
 
 struct load load;
 
-static const struct family *const families[] = {&registers, &transactions, &collections, &conditions, &redis_port};
+static const struct family *const families[] = {&registers,  &transactions, &collections,
+						&conditions, &redis_port,   &recipes};
 static const struct kind *mix[MIX_MAX];
 static size_t mix_count;
 
@@ -29,8 +31,15 @@ static uint32_t mix_open_count; /* without the calls of bystanders */
 
 struct kv_slice call_key(struct call *call, const char *prefix)
 {
-	snprintf(call->key_text, sizeof call->key_text, "%s%u", prefix, call->key);
-	return kv_slice_str(call->key_text);
+	return keys_name(prefix, call->key, call->key_text);
+}
+
+struct kv_slice call_add_key(struct call *call, const char *prefix, uint32_t number)
+{
+	static char text[KEY_TEXT_SIZE];
+	struct kv_slice key = keys_name(prefix, number, text);
+	keys_list(&call->keys, key);
+	return key;
 }
 
 enum history_outcome call_outcome(const struct call *call)
@@ -67,14 +76,18 @@ static bool is_in_mix(const struct family *family)
 
 static void finish(struct call *call, const char *outcome)
 {
-	fprintf(report, "request\t%s\t%u\t%u\t%" PRId64 "\t%" PRIu64 "\t%" PRId64 "\t%u\t%s\t%s\t%s\n",
+	if (call->keys.size == 0)
+		keys_list(&call->keys, kv_slice_str(call->key_text));
+
+	fprintf(report, "request\t%s\t%u\t%u\t%" PRId64 "\t%" PRIu64 "\t%" PRId64 "\t%u\t%s\t%s\t%s\t%s\n",
 		call->kind->name, call->client, call->key, time_of(call->start_us), call->took_us,
 		time_of(clock_mono_us()), call->timeout_ms, kv_status_name(call->error.status), outcome,
-		call->error.message);
+		buf_cstr(&call->keys), call->error.message);
 
 	open_count--;
 	if (is_in_mix(call->kind->family))
 		mix_open_count--;
+	buf_release(&call->keys);
 	free(call);
 }
 
@@ -225,6 +238,16 @@ static struct kv_options create_bucket(const char *name, bool strong_writes)
 	return options;
 }
 
+void load_await_transactions(void)
+{
+	struct kv_error error;
+	struct kv_txn *txn = kv_txn_new();
+	kv_txn_del(txn, load.locking.bucket, kv_slice_str("none"));
+	while (setup_repeats(kv_txn_commit(load.blocking, NULL, txn, NULL, &error), &error))
+		continue;
+	kv_txn_free(txn);
+}
+
 void load_run_for(usec_t us)
 {
 	event_base_loopexit(load.base,
@@ -269,12 +292,23 @@ static void read_mix(void)
 	}
 }
 
+/** In a build with seeded bugs, this program is linked statically, and so shares their switch with the library. */
+static void switch_mutant_on(void)
+{
+	enum mutant mutant = mutant_find(setup_text("mutant"));
+	if (mutant == MUTANT_COUNT || !mutant_switch(mutant))
+		setup_need(KV_INVALID,
+			   &(struct kv_error){.message = "this build has no such seeded bug; see -Dmutants"});
+}
+
 static void set_up(void)
 {
+	switch_mutant_on();
 	rng_init(&load.rng, setup_number("seed"));
 	load.client_count = setup_number("clients");
 	load.key_count = setup_number("keys");
 	load.value_size = setup_number("size");
+	load.width = MIN(setup_number("width"), load.key_count);
 	load.count = setup_number("requests");
 	KV_ASSERT(load.client_count > 0 && load.client_count <= CLIENTS_MAX);
 	read_mix();
@@ -284,6 +318,7 @@ static void set_up(void)
 	setup_form_cluster(load.blocking);
 	load.plain = create_bucket("plain", /* strong_writes= */ false);
 	load.locking = create_bucket("locking", /* strong_writes= */ true);
+	keys_init(load.blocking);
 	resize_region("replicas_before");
 	usleep(SETTLE_US);
 	if (*setup_text("layout") && !await_moves())
@@ -325,6 +360,10 @@ static void run_load(void)
 		event_base_loop(load.base, EVLOOP_ONCE);
 	load.plain.timeout_ms = load.locking.timeout_ms = 0;
 	bystanders_stop();
+
+	/* The nodes that were down for good return, so that the final reads cover all keys. */
+	puts("ends");
+	fflush(stdout);
 }
 
 static bool has_hints(uint32_t node)

@@ -129,6 +129,7 @@ static enum kv_status list_and_read(struct kv_client *client, void *arg, struct 
 
 static enum kv_status scan(struct call *call, struct kv_client *client)
 {
+	keys_list_all(&call->keys);
 	return kv_work_async(client, list_and_read, call_ended, call, &call->error);
 }
 

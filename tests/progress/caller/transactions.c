@@ -8,6 +8,8 @@
 
 #define PREFIX "t"
 
+enum { FILE_COUNT = 3, FILE_SIZE = 400000 };
+
 static struct serial_history history;
 
 static uint32_t list_of(uint32_t key) { return load.key_count + key; }
@@ -34,55 +36,94 @@ static enum kv_status add(struct call *call, struct kv_client *client)
 	return kv_add_async(client, &load.locking, call_key(call, PREFIX), 1, call_ended, call, &call->error);
 }
 
-static void add_step(struct kv_txn *txn, enum serial_kind kind, uint32_t key, int64_t delta)
+static struct kv_txn *begin(struct call *call)
+{
+	call->index = serial_invoke(&history, call->client);
+	call_key(call, PREFIX);
+	return kv_txn_new();
+}
+
+static void add_step(struct call *call, struct kv_txn *txn, enum serial_kind kind, uint32_t key, int64_t delta)
 {
 	CLEANUP(buf_release) struct buf piece = BUF_INIT;
-	struct call named = {.key = key};
+	struct kv_slice name = call_add_key(call, PREFIX, key);
 	struct serial_step *step = serial_add(&history, kind, key);
 
 	if (kind == SERIAL_READ) {
-		kv_txn_get(txn, load.locking.bucket, call_key(&named, PREFIX));
+		kv_txn_get(txn, load.locking.bucket, name);
 	} else if (kind == SERIAL_ADD) {
 		step->delta = delta;
-		kv_txn_add(txn, load.locking.bucket, call_key(&named, PREFIX), delta);
+		kv_txn_add(txn, load.locking.bucket, name, delta);
 	} else {
 		serial_value(&history, step, &piece);
-		kv_txn_append(txn, load.locking.bucket, call_key(&named, PREFIX),
-			      kv_slice_of(piece.data, piece.size));
+		kv_txn_append(txn, load.locking.bucket, name, kv_slice_of(piece.data, piece.size));
 	}
 }
 
-/** Commits a step of KIND on each of two keys. */
-static enum kv_status commit(struct call *call, struct kv_client *client, enum serial_kind kind, uint32_t first,
-			     uint32_t second)
+/** Frees TXN. */
+static enum kv_status commit(struct call *call, struct kv_client *client, struct kv_txn *txn)
 {
 	const struct kv_options options = {sizeof options, .timeout_ms = load.locking.timeout_ms};
-	struct kv_txn *txn = kv_txn_new();
-	call->index = serial_invoke(&history, call->client);
-	call_key(call, PREFIX);
-	add_step(txn, kind, first, -1);
-	if (second != first)
-		add_step(txn, kind, second, 1);
-
 	enum kv_status status = kv_txn_commit_async(client, &options, txn, call_ended, call, &call->error);
 	kv_txn_free(txn);
 	return status;
 }
 
+/** A step of KIND on each of two keys. */
+static struct kv_txn *begin_pair(struct call *call, enum serial_kind kind, uint32_t first, uint32_t second)
+{
+	struct kv_txn *txn = begin(call);
+	add_step(call, txn, kind, first, -1);
+	if (second != first)
+		add_step(call, txn, kind, second, 1);
+	return txn;
+}
+
+/** The same on `width` accounts, of which the first pays the others. */
+static struct kv_txn *begin_wide(struct call *call, enum serial_kind kind)
+{
+	struct kv_txn *txn = begin(call);
+	add_step(call, txn, kind, call->key, 1 - (int64_t)load.width);
+	for (uint32_t i = 1; i < load.width; i++)
+		add_step(call, txn, kind, load_key_after(call->key, i), 1);
+	return txn;
+}
+
 static enum kv_status transfer(struct call *call, struct kv_client *client)
 {
-	return commit(call, client, SERIAL_ADD, call->key, (call->key + 1) % load.key_count);
+	return commit(call, client, begin_pair(call, SERIAL_ADD, call->key, load_key_after(call->key, 1)));
 }
 
 static enum kv_status audit(struct call *call, struct kv_client *client)
 {
-	return commit(call, client, SERIAL_READ, call->key, (call->key + 1) % load.key_count);
+	return commit(call, client, begin_pair(call, SERIAL_READ, call->key, load_key_after(call->key, 1)));
 }
 
 /** All of these share their second key. */
 static enum kv_status journal(struct call *call, struct kv_client *client)
 {
-	return commit(call, client, SERIAL_APPEND, list_of(call->key), list_of(0));
+	return commit(call, client, begin_pair(call, SERIAL_APPEND, list_of(call->key), list_of(0)));
+}
+
+static enum kv_status payroll(struct call *call, struct kv_client *client)
+{
+	return commit(call, client, begin_wide(call, SERIAL_ADD));
+}
+
+static enum kv_status census(struct call *call, struct kv_client *client)
+{
+	return commit(call, client, begin_wide(call, SERIAL_READ));
+}
+
+/** A transfer that also stores files, which together need several records. The history leaves them out. */
+static enum kv_status upload(struct call *call, struct kv_client *client)
+{
+	static const uint8_t file[FILE_SIZE];
+	struct kv_txn *txn = begin_pair(call, SERIAL_ADD, call->key, load_key_after(call->key, 1));
+	for (uint32_t i = 0; i < FILE_COUNT; i++)
+		kv_txn_put(txn, load.locking.bucket, call_add_key(call, "f", load_key_after(call->key, i)),
+			   kv_slice_of(file, sizeof file), /* ttl_ms= */ 0);
+	return commit(call, client, txn);
 }
 
 static void note_result(struct serial_step *step, struct kv_slice value, struct kv_version version)
@@ -118,17 +159,10 @@ static void settled(const struct call *call, const struct kv_item *outcome)
 	serial_tell(&history, call->index, kv_item_outcome(outcome) == KV_WRITE_COMMITTED);
 }
 
-/** A new bucket takes transactions once every node has confirmed it. */
 static void prepare(void)
 {
 	serial_init(&history, load.key_count);
-
-	struct kv_error error;
-	struct kv_txn *txn = kv_txn_new();
-	kv_txn_del(txn, load.locking.bucket, kv_slice_str("none"));
-	while (setup_repeats(kv_txn_commit(load.blocking, NULL, txn, NULL, &error), &error))
-		continue;
-	kv_txn_free(txn);
+	load_await_transactions();
 }
 
 static bool is_in_order(const struct serial_step *read, struct verdict *v)
@@ -171,9 +205,15 @@ static bool judge(struct verdict *v)
 }
 
 static const struct kind kinds[] = {
-	{"append", &transactions, append},     {"add", &transactions, add},
-	{"transfer", &transactions, transfer}, {"audit", &transactions, audit},
-	{"journal", &transactions, journal},   {NULL},
+	{"append", &transactions, append},
+	{"add", &transactions, add},
+	{"transfer", &transactions, transfer},
+	{"audit", &transactions, audit},
+	{"journal", &transactions, journal},
+	{"payroll", &transactions, payroll},
+	{"census", &transactions, census},
+	{"upload", &transactions, upload},
+	{NULL},
 };
 
 const struct family transactions = {kinds, prepare, ended, settled, judge};
