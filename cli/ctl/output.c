@@ -10,6 +10,11 @@
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
+enum {
+	PART_ROWS_MAX = 4096, /* so that the partitions of any cluster are one part */
+	PART_SIZE_MAX = 4 << 20,
+};
+
 bool output_is_terminal(void) { return isatty(STDOUT_FILENO); }
 
 void output_colored(const char *color, const char *text)
@@ -44,6 +49,8 @@ void output_bytes(struct slice bytes)
 		fwrite(bytes.data, 1, bytes.size, stdout);
 	note_failure();
 }
+
+bool output_has_failed(void) { return failure != 0; }
 
 bool output_is_complete(void)
 {
@@ -127,6 +134,19 @@ static void print_json(json_t *value, size_t flags)
 	note_failure();
 }
 
+/** Writes ROW as jansson would inside an indented array, up to the comma or bracket that follows. */
+static void print_element(struct output *out, json_t *row)
+{
+	static const char opening[] = "[", closing[] = "\n]";
+	CLEANUP(json_release) json_t *alone = json_pack("[O]", row);
+	CLEANUP(free_ptr) char *text = json_dumps(alone, JSON_INDENT(2) | JSON_REAL_PRECISION(precision_of(row)));
+	KV_ASSERT(text != NULL);
+
+	output_bytes(slice_str(out->has_begun ? "," : opening));
+	output_bytes(slice_of(text + strlen(opening), strlen(text) - strlen(opening) - strlen(closing)));
+	out->has_begun = true;
+}
+
 static void print_raw(const struct output *out, const json_t *row)
 {
 	CLEANUP(buf_release) struct buf line = BUF_INIT;
@@ -162,38 +182,50 @@ static void spell_zero_bytes(struct buf *cell)
 	}
 }
 
-static void print_table(const struct output *out)
+static void begin_part(struct output *out)
 {
-	struct libscols_table *table = scols_new_table();
-	KV_ASSERT(table != NULL);
-	scols_table_enable_nowrap(table, out->no_wrap);
-	scols_table_enable_noheadings(table, out->has_begun);
+	KV_ASSERT(out->part == NULL);
+	out->part = scols_new_table();
+	KV_ASSERT(out->part != NULL);
+	out->part_size = 0;
 	for (size_t i = 0; i < out->column_count; i++)
-		scols_table_new_column(table, out->columns[i].title, 0, column_flags(&out->columns[i]));
-	size_t index;
-	json_t *row;
-	json_array_foreach(out->rows, index, row)
-	{
-		struct libscols_line *line = scols_table_new_line(table, NULL);
-		KV_ASSERT(line != NULL);
-		for (size_t i = 0; i < out->column_count; i++) {
-			CLEANUP(buf_release) struct buf cell = BUF_INIT;
-			append_cell(row, out->columns[i].field, &cell);
-			spell_zero_bytes(&cell);
-			scols_line_set_data(line, i, buf_cstr(&cell));
-		}
-	}
-	scols_print_table(table);
+		scols_table_new_column(out->part, out->columns[i].title, 0, column_flags(&out->columns[i]));
+}
+
+static void end_part(struct output *out)
+{
+	scols_table_enable_nowrap(out->part, out->no_wrap);
+	scols_table_enable_noheadings(out->part, out->has_begun);
+	scols_print_table(out->part);
 	note_failure();
-	scols_unref_table(table);
+	scols_unref_table(TAKE_PTR(out->part));
+	out->has_begun = true;
+}
+
+static void add_line(struct output *out, const json_t *row)
+{
+	if (scols_table_get_nlines(out->part) >= PART_ROWS_MAX || out->part_size >= PART_SIZE_MAX) {
+		end_part(out);
+		begin_part(out);
+	}
+
+	struct libscols_line *line = scols_table_new_line(out->part, NULL);
+	KV_ASSERT(line != NULL);
+	for (size_t i = 0; i < out->column_count; i++) {
+		CLEANUP(buf_release) struct buf cell = BUF_INIT;
+		append_cell(row, out->columns[i].field, &cell);
+		spell_zero_bytes(&cell);
+		scols_line_set_data(line, i, buf_cstr(&cell));
+		out->part_size += cell.size;
+	}
 }
 
 void output_begin(struct output *out, enum output_format format, const struct output_column *columns,
 		  size_t column_count)
 {
 	*out = (struct output){.format = format, .columns = columns, .column_count = column_count};
-	out->rows = json_array();
-	KV_ASSERT(out->rows != NULL);
+	if (format == OUTPUT_TABLE)
+		begin_part(out);
 }
 
 void output_add(struct output *out, json_t *row)
@@ -206,30 +238,21 @@ void output_add(struct output *out, json_t *row)
 		print_raw(out, row);
 		break;
 	case OUTPUT_TABLE:
+		add_line(out, row);
+		break;
 	case OUTPUT_JSON:
-		json_array_append(out->rows, row);
+		print_element(out, row);
 		break;
 	}
 	json_decref(row);
 }
 
-void output_end_part(struct output *out)
-{
-	if (out->format != OUTPUT_TABLE)
-		return;
-	print_table(out);
-	out->has_begun = true;
-	json_array_clear(out->rows);
-}
-
 void output_end(struct output *out)
 {
 	if (out->format == OUTPUT_JSON)
-		print_json(out->rows, JSON_INDENT(2));
+		output_bytes(slice_str(out->has_begun ? "\n]\n" : "[]\n"));
 	else if (out->format == OUTPUT_TABLE)
-		print_table(out);
-	json_decref(out->rows);
-	out->rows = NULL;
+		end_part(out);
 }
 
 void output_one(enum output_format format, const struct output_column *columns, size_t column_count, json_t *row)

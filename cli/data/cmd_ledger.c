@@ -129,7 +129,7 @@ int cmd_ledger_ls(struct ctl *ctl)
 	code = 0;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	uint64_t count = 0;
-	for (; count < limit && next_entry(ctl, ledger, &entry, &code); count++) {
+	for (; count < limit && !output_has_failed() && next_entry(ctl, ledger, &entry, &code); count++) {
 		json_t *row = entry_row(&entry, ledger);
 		if (is_table)
 			reword(ctl, &buckets, ledger, row);

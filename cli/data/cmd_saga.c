@@ -57,7 +57,7 @@ static bool list_one(const struct kv_saga *saga, void *arg)
 {
 	struct saga_listing *listing = arg;
 	output_add(&listing->out, saga_row(listing->ctl, &listing->time, saga));
-	return --listing->left > 0;
+	return --listing->left > 0 && !output_has_failed();
 }
 
 int cmd_saga_ls(struct ctl *ctl)

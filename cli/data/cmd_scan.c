@@ -56,13 +56,11 @@ static enum kv_status list_entries(const struct ctl *ctl, struct kv_scan *scan, 
 	struct output out;
 	limit = ctl->args.limit ? ctl->args.limit : limit;
 	begin_scan_output(ctl, &out);
-	for (uint64_t count = 0; status == KV_OK && count < limit; count++) {
+	for (uint64_t count = 0; count < limit && !output_has_failed(); count++) {
 		struct kv_entry entry;
 		status = kv_scan_next(scan, &entry, err);
 		if (status != KV_OK)
 			break;
-		if (count > 0 && count % TABLE_ROWS == 0)
-			output_end_part(&out);
 		output_add(&out, entry_row(ctl, &entry, kv_scan_type(scan)));
 	}
 	output_end(&out);
@@ -102,6 +100,8 @@ static int run_scan(const struct ctl *ctl, struct kv_scan *scan)
 	enum kv_status status = counts ? count_entries(ctl, scan, &err) : list_entries(ctl, scan, &err);
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return ctl_fail(ctl, NULL, &err);
+	if (!output_is_complete()) /* a cursor would skip the rows that were lost */
+		return 0;
 	if (kv_scan_no_index(scan) && !counts && !ctl->args.cursor && order_of(&ctl->args) == KV_SCAN_ANY_ORDER)
 		ctl_say(ctl, "the keys are not sorted (--from '' sorts them): %s", kv_scan_no_index(scan));
 	if (status == KV_OK)
