@@ -4,8 +4,6 @@
 #include <fcntl.h>
 #include <kv/admin.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "backup/backup_dir.h"
@@ -19,6 +17,7 @@
 #include "cli/restore/restore.h"
 #include "cli/restore/restore_catalog.h"
 #include "cli/restore/restore_target.h"
+#include "cli/text/child.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
 #include "cli/text/text.h"
@@ -72,11 +71,9 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, co
 	int failed = pipe2(ends, O_CLOEXEC) == 0 ? 0 : errno;
 	if (!failed) {
 		(void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_SIZE);
-		posix_spawn_file_actions_t actions;
-		posix_spawn_file_actions_init(&actions);
-		posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-		failed = posix_spawn(&child, kvd, &actions, NULL, (char *const *)(uintptr_t)arguments, environ);
-		posix_spawn_file_actions_destroy(&actions);
+		const struct child_options options = {
+			.argv = (char *const *)(uintptr_t)arguments, .program = kvd, .output_fd = ends[1]};
+		failed = child_start(&options, &child);
 		close(ends[1]);
 		*ret_fd = ends[0];
 		if (failed)
@@ -102,13 +99,11 @@ struct reader {
 /** Closes the pipe, by which kvd ends if it has more to write, and returns its exit code. */
 static int end_reader(struct reader *r)
 {
-	int ended = 0;
 	rows_reader_release(&r->rows);
 	close(r->fd);
-	while (waitpid(r->pid, &ended, 0) < 0 && errno == EINTR)
-		continue;
-	r->signal = WIFSIGNALED(ended) ? WTERMSIG(ended) : 0;
-	return WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
+	int code = child_wait(r->pid);
+	r->signal = code > CHILD_SIGNALLED ? code - CHILD_SIGNALLED : 0;
+	return r->signal == 0 ? code : 1;
 }
 
 static void say_damaged(const struct ctl *ctl)

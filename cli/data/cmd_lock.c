@@ -132,7 +132,9 @@ static bool start(struct ctl *ctl, const struct hold *h, int first, struct job_l
 	snprintf(fence, sizeof fence, "%llu", (unsigned long long)kv_lock_fence(h->lock));
 	setenv("KVCTL_LOCK_KEY", ctl->operands[0], 1);
 	setenv("KVCTL_LOCK_FENCE", fence, 1);
-	bool started = job_start(job, ctl->operands + first, lease, /* linger_us= */ h->ttl_ms * USEC_PER_MSEC);
+	const struct job_options options = {
+		.argv = ctl->operands + first, .lease = lease, .linger_us = h->ttl_ms * USEC_PER_MSEC};
+	bool started = job_start(job, &options);
 	if (!started)
 		ctl_say(ctl, "%s: %s", ctl->operands[first], strerror(errno));
 	unsetenv("KVCTL_LOCK_KEY");

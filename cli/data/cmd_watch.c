@@ -2,10 +2,7 @@
 /* watch. The cursor advances only past events that were printed, or whose COMMAND succeeded. */
 #include <errno.h>
 #include <kv/watch.h>
-#include <signal.h>
-#include <spawn.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/base64.h"
@@ -13,6 +10,7 @@
 #include "cli/ctl/output.h"
 #include "cli/data/commands.h"
 #include "cli/data/cursor_file.h"
+#include "cli/data/job.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
@@ -21,7 +19,8 @@ enum {
 	LOOK_MS = 100,           /* between two looks at Ctrl-C */
 	PAGE_ITEMS = 1000,       /* the most that the library allows */
 	COMMAND_PAGE_ITEMS = 16, /* a restart repeats at most one page */
-	GO_ON = -1,              /* in place of an exit code */
+	LINGER_MS = 2000, /* from SIGTERM to SIGKILL, for what is left of a command that failed or has lost kvctl */
+	GO_ON = -1,       /* in place of an exit code */
 };
 
 struct follower {
@@ -102,27 +101,21 @@ static char **make_environment(const struct kv_event *event, const char *cursor,
 }
 
 /** Starts ARGV with INPUT on its standard input. Returns 0 or an errno. */
-static int spawn(char *const *argv, char *const *environment, struct slice input, pid_t *ret_pid)
+static int spawn(char *const *argv, char *const *environment, struct slice input, struct job *job)
 {
 	errno = ENOSPC; /* what a short write means */
 	int fd = memfd_create("value", MFD_CLOEXEC);
 	if (fd < 0)
 		return errno;
 	int failure = input.size == 0 || pwrite(fd, input.data, input.size, 0) == (ssize_t)input.size ? 0 : errno;
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attributes;
-	sigset_t ignored_here;
-	sigemptyset(&ignored_here);
-	sigaddset(&ignored_here, SIGPIPE);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, fd, STDIN_FILENO);
-	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setsigdefault(&attributes, &ignored_here);
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
-	if (failure == 0)
-		failure = posix_spawnp(ret_pid, argv[0], &actions, &attributes, argv, environment);
-	posix_spawnattr_destroy(&attributes);
-	posix_spawn_file_actions_destroy(&actions);
+	const struct job_options options = {.argv = argv,
+					    .environment = environment,
+					    .input_fd = fd,
+					    .lease = JOB_NO_LEASE,
+					    .linger_us = LINGER_MS * USEC_PER_MSEC,
+					    .may_leave_processes = true};
+	if (failure == 0 && !job_start(job, &options))
+		failure = errno;
 	close(fd);
 	return failure;
 }
@@ -134,20 +127,25 @@ static int run_command(const struct ctl *ctl, const struct kv_event *event, enum
 	CLEANUP(free_ptr) char **argv = xcalloc((size_t)ctl->operand_count + 1, sizeof *argv);
 	memcpy(argv, ctl->operands + command_start(ctl),
 	       (size_t)(ctl->operand_count - command_start(ctl)) * sizeof *argv);
-	pid_t pid = 0;
+	struct job job;
 	CLEANUP(buf_release) struct buf described = BUF_INIT;
 	if (type != KV_TYPE_STRING && has_value(ctl, event))
 		collection_text_describe((enum value_type)type, ctl_bytes(event->value), &described);
 	int failure = spawn(argv, environment, described.size > 0 ? buf_slice(&described) : ctl_bytes(event->value),
-			    &pid);
+			    &job);
 	if (failure != 0) {
 		ctl_say(ctl, "cannot run %s: %s", argv[0], strerror(failure));
 		return failure == ENOENT ? 127 : 126;
 	}
-	int status = 0;
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+	while (!job_wait(&job, LOOK_MS))
 		continue;
-	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	int code = job_finish(&job);
+
+	/* Many programs exit with 0 when they are told to stop, whether or not their work is done. */
+	if (job.stopped) {
+		ctl_say(ctl, "%s was interrupted, so the watch stops before this event", argv[0]);
+		return INTERRUPT_EXIT_CODE;
+	}
 	if (code != 0)
 		ctl_say(ctl, "%s failed with exit code %d, so the watch stops before this event", argv[0], code);
 	return code == 0 ? GO_ON : code;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cli/text/child.h"
 #include "cli/text/interrupt.h"
 
 enum {
@@ -81,78 +82,64 @@ static void arm_tripwire(int fd)
 		fcntl(fd, F_SETFD, 0);
 }
 
-static _Noreturn void become_command(const struct job *job, char *const *argv, int tripwire_fd, int report_fd)
+/* In the command's process, which has its own group by now. */
+static void prepare_command(void *arg)
 {
-	setpgid(0, 0);
-	arm_tripwire(tripwire_fd);
+	const struct job *job = arg;
+	arm_tripwire(job->trigger_fd);
 	if (job->has_terminal)
 		tcsetpgrp(job->terminal_fd, getpid());
-	signal(SIGPIPE, SIG_DFL); /* ignored in kvctl, which would be inherited */
-	signal(SIGINT, SIG_DFL);
-	signal(SIGTERM, SIG_DFL);
 	sigprocmask(SIG_SETMASK, &job->mask_before, NULL);
-	execvp(argv[0], argv);
-	int failed = errno;
-	(void)!write(report_fd, &failed, sizeof failed);
-	_exit(127);
 }
 
 /* Returns 0 or an errno. Sets job->group if there is a process to wait for. */
-static int spawn(struct job *job, char *const *argv)
+static int spawn(struct job *job, const struct job_options *options)
 {
-	int tripwire[2], report[2];
+	int tripwire[2];
 	if (pipe2(tripwire, O_CLOEXEC) != 0)
 		return errno;
+	job->trigger_fd = tripwire[0];
 	job->tripwire_fd = tripwire[1];
-	if (pipe2(report, O_CLOEXEC) != 0) {
-		int failed = errno;
-		close(tripwire[0]);
-		return failed;
-	}
-	pid_t pid = fork();
-	if (pid == 0)
-		become_command(job, argv, tripwire[0], report[1]);
-	int failed = pid < 0 ? errno : 0;
-	close(tripwire[0]);
-	close(report[1]);
-	if (pid > 0) {
-		job->group = pid;
-		setpgid(pid, pid); /* whichever of the two runs first */
-		if (job_guard_start(&job->guard, pid, job->lease, job->tripwire_fd))
-			(void)!read(report[0], &failed, sizeof failed); /* nothing comes if exec succeeds */
-		else
-			failed = errno;
-	}
-	close(report[0]);
+
+	const struct child_options child = {.argv = options->argv,
+					    .environment = options->environment,
+					    .input_fd = options->input_fd,
+					    .has_own_group = true,
+					    .guard = prepare_command,
+					    .arg = job};
+	int failed = child_start(&child, &job->group);
+	if (failed == 0 && !job_guard_start(&job->guard, job->group, job->lease, job->linger_us, job->tripwire_fd))
+		failed = errno;
 	return failed;
 }
 
-bool job_start(struct job *job, char *const *argv, struct job_lease lease, usec_t linger_us)
+bool job_start(struct job *job, const struct job_options *options)
 {
-	*job = (struct job){.lease = lease,
-			    .linger_us = linger_us,
+	*job = (struct job){.lease = options->lease,
+			    .linger_us = options->linger_us,
 			    .linger_until_us = USEC_NEVER,
+			    .may_leave_processes = options->may_leave_processes,
 			    .tripwire_fd = -1,
+			    .trigger_fd = -1,
 			    .exit_code = -1};
 	sigset_t taken;
 	sigemptyset(&taken);
 	for (size_t i = 0; i < ARRAY_SIZE(taken_signals); i++)
 		sigaddset(&taken, taken_signals[i]);
 	pthread_sigmask(SIG_BLOCK, &taken, &job->mask_before);
-	signal(SIGCHLD, SIG_DFL); /* if it were ignored, there would be no exit code to wait for */
 	/* Orphans become ours, so that their end is seen even where process 1 reaps nobody. */
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	job->terminal_fd = open("/dev/tty", O_RDWR | O_CLOEXEC | O_NONBLOCK);
 	/* In a pipeline the other commands may need the terminal too: there it is lent only when the command asks for it. */
-	job->wants_terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+	job->wants_terminal = isatty(options->input_fd) && isatty(STDOUT_FILENO);
 	job->has_terminal = job->wants_terminal && is_in_foreground(job);
 	job->signal_fd = signalfd(-1, &taken, SFD_NONBLOCK | SFD_CLOEXEC);
-	int failed = job->signal_fd < 0 ? errno : spawn(job, argv);
+	int failed = job->signal_fd < 0 ? errno : spawn(job, options);
 	if (!failed)
 		return true;
 	if (job->group > 0) {
 		kill(-job->group, SIGKILL);
-		waitpid(job->group, NULL, 0);
+		child_wait(job->group);
 	}
 	job_finish(job);
 	errno = failed;
@@ -175,8 +162,19 @@ static void kill_group(struct job *job)
 	job->killed = true;
 }
 
+static bool asks_to_stop(int number)
+{
+	if (number != SIGHUP && number != SIGQUIT)
+		return number == SIGINT || number == SIGTERM;
+
+	/* A blocked signal arrives even if it is ignored, as under nohup. */
+	struct sigaction action;
+	return sigaction(number, NULL, &action) != 0 || action.sa_handler != SIG_IGN;
+}
+
 static void take_signal(struct job *job, int number)
 {
+	job->stopped |= asks_to_stop(number);
 	switch (number) {
 	case SIGINT:
 	case SIGTERM:
@@ -210,12 +208,14 @@ static void take_signal(struct job *job, int number)
 static void command_ended(struct job *job, int status)
 {
 	if (job->exit_code < 0)
-		job->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+		job->exit_code = child_exit_code(status);
 	job->linger_until_us = clock_mono_us() + job->linger_us;
 	/* Ctrl-C went to the group alone; a script that runs kvctl expects to get it too. */
 	job->pass_interrupt =
 		job->has_terminal && !job->interrupted && WIFSIGNALED(status) && WTERMSIG(status) == SIGINT;
-	if (!job->terminated)
+
+	job->is_released = job->may_leave_processes && job->exit_code == 0 && !job->stopped;
+	if (!job->terminated && !job->is_released)
 		ask_to_end(job, SIGTERM);
 }
 
@@ -235,7 +235,7 @@ static bool is_over(const struct job *job)
 {
 	if (job->linger_until_us == USEC_NEVER)
 		return false;
-	if (kill(-job->group, 0) != 0 && errno == ESRCH)
+	if (job->is_released || (kill(-job->group, 0) != 0 && errno == ESRCH))
 		return true;
 	/* What remains after SIGKILL and is not ours to wait for is a zombie of a parent that left the group. */
 	siginfo_t info;
@@ -291,8 +291,11 @@ int job_finish(struct job *job)
 		kill(0, SIGINT);
 	struct signalfd_siginfo info;
 	while (read(job->signal_fd, &info, sizeof info) == sizeof info)
-		; /* nothing is left to pass them to, and the lock is still to be released */
-	const int fds[] = {job->signal_fd, job->terminal_fd, job->tripwire_fd};
+		job->stopped |= asks_to_stop((int)info.ssi_signo); /* nothing is left to pass it to */
+
+	if (job->is_released)
+		fcntl(job->trigger_fd, F_SETFL, 0); /* disarms the tripwire */
+	const int fds[] = {job->signal_fd, job->terminal_fd, job->tripwire_fd, job->trigger_fd};
 	for (size_t i = 0; i < ARRAY_SIZE(fds); i++) {
 		if (fds[i] >= 0)
 			close(fds[i]);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A command that may run only while a lease lasts: the COMMAND of `kvctl lock` and `elect`.
+ * A user's command, which may run only while kvctl lives and a lease lasts: the COMMAND of `kvctl lock`, `elect` and `watch`.
  *
  * The command gets a process group of its own, and the job is over only when that group is empty. Three things end the group in
  * time: kvctl, a watchdog process (job_guard.h) if kvctl is dead or stopped, and the kernel if both are killed, by way of a pipe
@@ -16,8 +16,22 @@
 
 #include "cli/data/job_guard.h"
 
+#define JOB_NO_LEASE ((struct job_lease){USEC_NEVER, USEC_NEVER})
+
+struct job_options {
+	char *const *argv;        /* the program is searched in PATH */
+	char *const *environment; /* NULL: kvctl's */
+	int input_fd;             /* 0: kvctl's */
+	struct job_lease lease;
+
+	/* When the first process or kvctl has ended, the group gets SIGTERM, and this much later SIGKILL. */
+	usec_t linger_us;
+	bool may_leave_processes; /* unless the first process succeeds and nobody has asked it to stop */
+};
+
 struct job {
 	bool expired; /* read-only: the lease ran out or was revoked while the group was running */
+	bool stopped; /* read-only: kvctl got a signal that asks it to end */
 
 	/* Private. */
 	pid_t group; /* also the ID of the command's first process */
@@ -25,7 +39,10 @@ struct job {
 	struct job_guard guard;
 	usec_t linger_us, linger_until_us;
 	int signal_fd, terminal_fd, tripwire_fd;
+	int trigger_fd; /* the reading end of the tripwire */
 	sigset_t mask_before;
+	bool may_leave_processes;
+	bool is_released;    /* what is left of the group may run on */
 	bool has_terminal;   /* lent to the group */
 	bool wants_terminal; /* whenever kvctl is in the foreground */
 	bool suspended;      /* by job control; kvctl is to continue it */
@@ -36,16 +53,13 @@ struct job {
 	int exit_code;       /* -1: the first process runs */
 };
 
-/**
- * Starts ARGV, searched in PATH. What the first process leaves running gets SIGTERM, and SIGKILL after LINGER_US. False: errno
- * says why, and nothing runs.
- */
-MUST_USE bool job_start(struct job *job, char *const *argv, struct job_lease lease, usec_t linger_us);
+/** False: errno says why, and nothing runs. */
+MUST_USE bool job_start(struct job *job, const struct job_options *options);
 
 /** Replaces the lease, unless it has expired. A `term_us` in the past revokes it. */
 void job_set_lease(struct job *job, struct job_lease lease);
 
-/** Looks after the job for up to MS milliseconds. True: no process of the group is left. */
+/** Looks after the job for up to MS milliseconds. True: no process of the group is left, or those may stay. */
 MUST_USE bool job_wait(struct job *job, uint64_t ms);
 
 /** After job_wait has returned true: takes the terminal back and frees everything. Returns the exit code as a shell would. */

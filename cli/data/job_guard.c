@@ -17,7 +17,7 @@ enum {
 };
 
 /* Runs in the child of a process with threads, so it makes system calls only. */
-static _Noreturn void watch(pid_t group, struct job_lease lease, int fd)
+static _Noreturn void watch(pid_t group, struct job_lease lease, usec_t linger_us, int fd)
 {
 	bool asked = false;
 	for (;;) {
@@ -25,9 +25,11 @@ static _Noreturn void watch(pid_t group, struct job_lease lease, int fd)
 		ssize_t size = -1;
 		while (fd >= 0 && (size = read(fd, &next, sizeof next)) == sizeof next)
 			lease = next;
-		if (size == 0)
-			fd = -1; /* kvctl is gone */
 		usec_t now_us = clock_mono_us();
+		if (size == 0) { /* kvctl is gone */
+			fd = -1;
+			lease.kill_us = MIN(lease.kill_us, now_us + linger_us);
+		}
 		if (now_us >= lease.kill_us) {
 			kill(-group, SIGKILL);
 			_exit(0);
@@ -56,7 +58,7 @@ static void close_all_but(int one, int other)
 	closefrom(last + 1);
 }
 
-bool job_guard_start(struct job_guard *guard, pid_t group, struct job_lease lease, int keep_fd)
+bool job_guard_start(struct job_guard *guard, pid_t group, struct job_lease lease, usec_t linger_us, int keep_fd)
 {
 	KV_ASSERT(group > 1);
 	KV_ASSERT(lease.term_us <= lease.kill_us);
@@ -71,7 +73,7 @@ bool job_guard_start(struct job_guard *guard, pid_t group, struct job_lease leas
 		setpgid(0, 0);
 		prctl(PR_SET_NAME, "kv-lock-guard");
 		close_all_but(ends[0], keep_fd);
-		watch(group, lease, ends[0]);
+		watch(group, lease, linger_us, ends[0]);
 	}
 	int failed = errno;
 	close(ends[0]);

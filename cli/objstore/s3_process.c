@@ -3,14 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "cli/objstore/backoff.h"
 #include "cli/objstore/limits.h"
+#include "cli/text/child.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/words.h"
 
@@ -23,11 +21,7 @@ static int start(char **words, pid_t *ret_pid, int *ret_fd)
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return errno;
 	fcntl(ends[0], F_SETFL, O_NONBLOCK);
-	posix_spawn_file_actions_t actions;
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-	int failure = posix_spawnp(ret_pid, words[0], &actions, NULL, words, environ);
-	posix_spawn_file_actions_destroy(&actions);
+	int failure = child_start(&(struct child_options){.argv = words, .output_fd = ends[1]}, ret_pid);
 	close(ends[1]);
 	if (failure != 0)
 		close(ends[0]);
@@ -42,16 +36,14 @@ static const char *collect(pid_t pid, int fd, struct buf *out)
 	usec_t until_us = clock_mono_us() + S3_CREDENTIALS_PROCESS_MS * USEC_PER_MSEC;
 	do {
 		char chunk[BUFSIZ];
-		int ended = -1;
-		bool over = waitpid(pid, &ended, WNOHANG) != 0;
+		int code = child_poll(pid);
 		for (ssize_t got;
 		     out->size <= S3_CREDENTIALS_SIZE_MAX && (got = read(fd, chunk, sizeof chunk)) > 0;)
 			buf_append(out, chunk, (size_t)got);
-		if (over)
-			return ended == 0 ? NULL : "failed";
+		if (code != CHILD_RUNS)
+			return code == 0 ? NULL : "failed";
 	} while (out->size <= S3_CREDENTIALS_SIZE_MAX && clock_mono_us() < until_us && backoff_sleep(WAKE_MS));
-	kill(pid, SIGKILL);
-	waitpid(pid, NULL, 0);
+	child_kill(pid);
 	return out->size > S3_CREDENTIALS_SIZE_MAX ? "printed too much" : "did not finish in time";
 }
 

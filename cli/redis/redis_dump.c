@@ -4,16 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/redis/redis_info.h"
+#include "cli/text/child.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_input.h"
 
-enum { NOT_INSTALLED = 127, POLL_MS = 20, TMPDIR_SIZE_MAX = 70 /* the path of a socket is short */ };
+enum { POLL_MS = 20, TMPDIR_SIZE_MAX = 70 /* the path of a socket is short */ };
 
 #define DATABASES "4096"
 
@@ -33,21 +31,34 @@ static char *path_of(struct redis_dump *dump, const char *name)
 	return (char *)path.data;
 }
 
-static void start(struct redis_dump *dump, const char *program, int fd)
+/** Returns 0 or an errno. */
+static int start(struct redis_dump *dump, const char *program, int fd)
 {
 	CLEANUP(free_ptr) char *log_path = path_of(dump, "log");
-	const char *dir = buf_cstr(&dump->dir);
-	pid_t parent = getpid();
-	dump->pid = fork();
-	if (dump->pid != 0)
-		return;
 	int log = open(log_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || setpgid(0, 0) != 0 || log < 0 ||
-	    dup2(fd, STDIN_FILENO) < 0 || dup2(log, STDOUT_FILENO) < 0 || dup2(log, STDERR_FILENO) < 0)
-		_exit(1);
-	execlp(program, program, "--port", "0", "--unixsocket", dump->url.host, "--dir", dir, "--save", "",
-	       "--databases", DATABASES, (char *)NULL);
-	_exit(NOT_INSTALLED);
+	if (log < 0)
+		return errno;
+
+	const char *const argv[] = {program,
+				    "--port",
+				    "0",
+				    "--unixsocket",
+				    dump->url.host,
+				    "--dir",
+				    buf_cstr(&dump->dir),
+				    "--save",
+				    "",
+				    "--databases",
+				    DATABASES,
+				    NULL};
+	const struct child_options options = {.argv = (char *const *)(uintptr_t)argv,
+					      .input_fd = fd,
+					      .output_fd = log,
+					      .error_fd = log,
+					      .has_own_group = true};
+	int failure = child_start(&options, &dump->pid);
+	close(log);
+	return failure;
 }
 
 static bool is_ready(const struct redis_dump *dump)
@@ -81,19 +92,19 @@ static void explain_exit(struct redis_dump *dump, const char *program, struct er
 /** Leaves ERR as it is if PROGRAM is not installed. */
 static bool try_server(struct redis_dump *dump, const char *program, int fd, struct error *err)
 {
-	int result = 0;
-	start(dump, program, fd);
-	if (dump->pid < 0) {
-		(void)error_set(err, KV_IO, "cannot start %s: %s", program, strerror(errno));
+	int failure = start(dump, program, fd);
+	if (failure != 0) {
+		/* EACCES may be that of any directory in PATH. */
+		if (failure != ENOENT && failure != EACCES)
+			(void)error_set(err, KV_IO, "cannot start %s: %s", program, strerror(failure));
 		return false;
 	}
-	for (; waitpid(dump->pid, &result, WNOHANG) == 0; poll(NULL, 0, POLL_MS)) {
+	for (; child_poll(dump->pid) == CHILD_RUNS; poll(NULL, 0, POLL_MS)) {
 		if (interrupt_pending() || is_ready(dump))
 			return true;
 	}
 	dump->pid = 0;
-	if (!WIFEXITED(result) || WEXITSTATUS(result) != NOT_INSTALLED)
-		explain_exit(dump, program, err);
+	explain_exit(dump, program, err);
 	return false;
 }
 
@@ -124,10 +135,8 @@ enum kv_status redis_dump_serve(struct redis_dump *dump, int fd, struct error *e
 void redis_dump_release(struct redis_dump *dump)
 {
 	static const char *const names[] = {"dump.rdb", "log", "socket", ""};
-	if (dump->pid > 0) {
-		kill(dump->pid, SIGKILL);
-		waitpid(dump->pid, NULL, 0);
-	}
+	if (dump->pid > 0)
+		child_kill(dump->pid);
 	for (size_t i = 0; dump->url.host && i < ARRAY_SIZE(names); i++) {
 		CLEANUP(free_ptr) char *path = path_of(dump, names[i]);
 		remove(path);

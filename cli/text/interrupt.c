@@ -20,6 +20,7 @@ void interrupt_init(void)
 	sigaction(SIGINT, &action, NULL);
 	struct sigaction ignore = {.sa_handler = SIG_IGN};
 	sigaction(SIGPIPE, &ignore, NULL);
+	signal(SIGCHLD, SIG_DFL); /* if it were ignored, children would leave no exit code */
 }
 
 void interrupt_on_terminate(void)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'cells.c',
+  'child.c',
   'collection_text.c',
   'confirm.c',
   'interrupt.c',

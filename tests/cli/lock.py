@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The command of kvctl lock and elect: all of it ends before the lock passes on, and it can use the terminal.
+"""The command of kvctl lock, elect and watch: all of it ends before the lock passes on or with the watch, and it can use the terminal.
 
 usage: lock.py KVCTL KVD
 """
@@ -100,6 +100,62 @@ def a_stubborn_command_is_killed_when_its_key_is_taken_away(ctl):
     equal(holder.wait(30), 4)
 
 
+def start_watch(ctl, key, script, manner='polite', ignored=()):
+    """A watch whose command gets one event for KEY, and has a worker in "$@"."""
+    def set_signals():
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
+        for number in ignored:
+            signal.signal(number, signal.SIG_IGN)
+
+    ctl.must('put', key, 'v')
+    script = f'[ "$KVCTL_WATCH_TYPE" = put ] || exit 0; {script}'
+    return subprocess.Popen([ctl.kvctl, 'watch', key, '--key', '--initial', '--limit', '1',
+                             '--cursor-file', ctl.path(f'{key}.cursor'), '--', 'sh', '-c', script, 'sh',
+                             sys.executable, '-c', WORKER, ctl.path(key), manner],
+                            env=ctl.environment, stdout=subprocess.PIPE, start_new_session=True, preexec_fn=set_signals)
+
+
+def works(ctl, key):
+    return subprocess.run([sys.executable, '-c', PROBE, ctl.path(key)], capture_output=True).returncode != 0
+
+
+def assert_is_repeated(ctl, key):
+    contains(ctl.must('watch', key, '--key', '--initial', '--limit', '1', '--within', '30s',
+                      '--cursor-file', ctl.path(f'{key}.cursor')).decode(), key)
+
+
+def the_command_of_a_watch_ends_with_it_and_its_event_is_repeated(ctl):
+    for key, manner, numbers in (('term', 'polite', [signal.SIGTERM]), ('hup', 'polite', [signal.SIGHUP]),
+                                 ('twice', 'stubborn', [signal.SIGINT, signal.SIGTERM]),
+                                 ('kill', 'stubborn', [signal.SIGKILL])):
+        watch = start_watch(ctl, key, 'trap "exit 0" TERM HUP; "$@"', manner)
+        equal(watch.stdout.readline(), b'working\n')
+        for number in numbers:
+            watch.send_signal(number)
+        equal(watch.wait(30), -signal.SIGKILL if key == 'kill' else 130)
+        wait_for('the worker to end', lambda: not works(ctl, key))
+        assert_is_repeated(ctl, key)
+
+
+def a_failed_command_of_a_watch_counts_also_if_sigchld_is_ignored(ctl):
+    equal(start_watch(ctl, 'failed', 'exit 9', ignored=[signal.SIGCHLD]).wait(30), 9)
+    assert_is_repeated(ctl, 'failed')
+
+
+def a_watch_under_nohup_goes_on(ctl):
+    equal(start_watch(ctl, 'nohup', 'kill -HUP $PPID', ignored=[signal.SIGHUP]).wait(30), 0)
+
+
+def only_a_command_of_a_watch_that_succeeds_may_leave_a_process(ctl):
+    for code in 0, 9:
+        key = f'left{code}'
+        watch = start_watch(ctl, key, f'{{ "$@" & echo $!; }} | head -n 2; exit {code}')
+        pid = int(min(watch.stdout.readline(), watch.stdout.readline()))  # the other line is "working"
+        equal((watch.wait(30), works(ctl, key)), (code, code == 0))
+        if code == 0:
+            os.kill(pid, signal.SIGKILL)
+
+
 def bash(ctl):
     terminal = Terminal(ctl, '--norc', '-i', program='/bin/bash', PS1=PROMPT, HISTFILE='/dev/null')
     terminal.expect(PROMPT)
@@ -141,6 +197,9 @@ def main():
              the_group_ends_when_kvctl_and_its_guard_are_both_killed,
              what_the_command_leaves_behind_ends_and_its_exit_code_stays,
              a_stubborn_command_is_killed_when_its_key_is_taken_away,
+             the_command_of_a_watch_ends_with_it_and_its_event_is_repeated,
+             a_failed_command_of_a_watch_counts_also_if_sigchld_is_ignored, a_watch_under_nohup_goes_on,
+             only_a_command_of_a_watch_that_succeeds_may_leave_a_process,
              a_command_reads_the_terminal_and_is_stopped_and_continued,
              a_script_gets_the_terminal_back_and_ctrl_c_too]
     with Cluster(sys.argv[1], sys.argv[2]) as ctl:
