@@ -12,7 +12,7 @@
 #include "server/sys/files.h"
 
 #define PEER_CONNECTIONS_MAX 16384u /* each core of 256 nodes with 64 cores */
-#define BIND_TRIES_MAX       16u
+#define DRAWS_PER_SHARD      32u    /* one port in 2 * shards names a given shard */
 
 static void take_door(struct server *s, struct server_door *door, const char *name, const struct door_port *port)
 {
@@ -107,10 +107,13 @@ static struct address any_address(sa_family_t family, uint16_t port)
 	return any;
 }
 
-/** Some free port in the range that the system gives out; 0 if there is none. */
-static uint16_t free_port(sa_family_t family)
+/**
+ * A random port of those that the system gives out, or 0. Linux applies ip_local_port_range and ip_local_reserved_ports to UDP as it
+ * does to TCP, where it would draw only odd ports.
+ */
+static uint16_t draw_port(sa_family_t family)
 {
-	int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return 0;
 
@@ -124,14 +127,13 @@ static uint16_t free_port(sa_family_t family)
 void doors_bind_link(int fd, sa_family_t family, uint32_t shard, uint32_t shards)
 {
 	KV_ASSERT(shard < shards);
-	for (uint32_t i = 0; shards > 1 && i < BIND_TRIES_MAX; i++) {
-		uint32_t near = free_port(family);
-		if (near == 0)
+	for (uint32_t i = 0; shards > 1 && i < DRAWS_PER_SHARD * shards; i++) {
+		uint16_t port = draw_port(family);
+		if (port == 0)
 			return;
 
-		uint32_t port = near - near % (2 * shards) + 2 * shard;
-		struct address at = any_address(family, (uint16_t)port);
-		if (port <= UINT16_MAX && bind(fd, (struct sockaddr *)&at.storage, at.size) == 0)
+		struct address at = any_address(family, port);
+		if (port % (2 * shards) == 2 * shard && bind(fd, (struct sockaddr *)&at.storage, at.size) == 0)
 			return;
 	}
 }

@@ -43,7 +43,7 @@ enum kv_status doors_record(struct server *s, struct error *err);
 /** Lets clients and nodes in, dealt out to the shards; before those run. */
 void doors_listen(struct server *s);
 
-/** Binds FD, a new TCP socket of FAMILY, to a port that names SHARD of SHARDS. It stays unbound if there is none. Any thread. */
+/** Binds FD, a new TCP socket of FAMILY, to an ephemeral port that names SHARD of SHARDS. It stays unbound if there is none. Any thread. */
 void doors_bind_link(int fd, sa_family_t family, uint32_t shard, uint32_t shards);
 
 /** Stops accepting. On shard 0's thread. */
