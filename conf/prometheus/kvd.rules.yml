@@ -9,6 +9,16 @@ groups:
         annotations:
           summary: 'at least half of the nodes of {{ $labels.job }} are not responding'
           description: Strong requests need a quorum. Start the nodes. If they are running, check that Prometheus can reach them.
+      # Service discovery has no target for a pod without an address, so its `up` is absent instead of 0.
+      - alert: KvdNoTargets
+        expr: >-
+          (group by (job) (present_over_time(up{job=~"kvd.*"}[1d])) unless group by (job) (up{job=~"kvd.*"}))
+          or absent_over_time(up{job=~"kvd.*"}[1d])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Prometheus finds no node of {{ or $labels.job "any kvd cluster" }}'
+          description: Check whether the pods are pending or evicted, and that the scrape configuration selects them. If you have removed the cluster, silence this alert for a day.
       # An isolated node sees all others as down, so a majority of the reporting nodes must agree.
       - alert: KvdNodeDown
         expr: up{job=~"kvd.*"} == 0 or avg by (job, peer) (kvd_peer_up == bool 0) > 0.5
@@ -71,7 +81,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left'
-          description: Free disk space or add nodes. Below limits.disk_reserve, writes that need more space are refused. If the disk still fills up, the node stops to protect acknowledged writes.
+          description: Free disk space or inodes, or add nodes. Below limits.disk_reserve, writes that need more space are refused. If the disk still fills up, the node stops to protect acknowledged writes.
       - alert: KvdDiskSlow
         expr: max by (job, peer) (kvd_peer_disk_slow) == 1
         for: 5m

@@ -48,6 +48,7 @@ tests:
       - {series: 'kvd_standby_mark_age_seconds{job="kvd",instance="a"}', values: '15x60'}
     alert_rule_test:
       - {eval_time: 50m, alertname: KvdClusterDown, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdNoTargets, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdNodeDown, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdQuorumLost, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdRegionQuorumLost, exp_alerts: []}
@@ -79,6 +80,7 @@ tests:
   - name: one node is slow, or a whole cluster is busy
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="a"}', values: '0x20'}
       - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="b"}', values: '2x20'}
       - {series: 'kvd_event_loop_starved_intervals{job="kvd",instance="c"}', values: '32x20'}
@@ -135,6 +137,29 @@ tests:
             exp_annotations:
               summary: at least half of the nodes of kvd are not responding
               description: Strong requests need a quorum. Start the nodes. If they are running, check that Prometheus can reach them.
+  - name: all pods of one cluster are pending, and one pod of another is replaced
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kvd.shop",instance="a"}', values: '1x5 stale'}
+      - {series: 'up{job="kvd.shop",instance="b"}', values: '1x5 stale'}
+      - {series: 'up{job="kvd.other",instance="c"}', values: '1x5 stale'}
+      - {series: 'up{job="kvd.other",instance="d"}', values: '_x5 1x60'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples: [{labels: '{alertname="KvdNoTargets", job="kvd.shop"}', value: 1}]
+  - name: no pod has ever run
+    interval: 1m
+    input_series:
+      - {series: 'up{job="prometheus",instance="a"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: KvdNoTargets
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus finds no node of any kvd cluster
+              description: Check whether the pods are pending or evicted, and that the scrape configuration selects them. If you have removed the cluster, silence this alert for a day.
   - name: one node of three is cut off and holds the others for down
     interval: 1m
     input_series:
@@ -169,6 +194,7 @@ tests:
   - name: the node that partitions move to has died
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_moves_running{job="kvd",instance="a"}', values: '7x60'}
       - {series: 'kvd_moves_waiting{job="kvd",instance="a"}', values: '0x60'}
       - {series: 'kvd_moves_bytes_total{job="kvd",instance="a",direction="out"}', values: '5000x60'}
@@ -179,6 +205,7 @@ tests:
   - name: transactions fail, watches fall behind and the index build stands still
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_txn_total{job="kvd",instance="a"}', values: '0+1000x60'}
       - {series: 'kvd_txn_given_up_total{job="kvd",instance="a"}', values: '0+100x60'}
       - {series: 'kvd_watch_resyncs_total{job="kvd",instance="a"}', values: '0+1x60'}
@@ -194,6 +221,7 @@ tests:
   - name: the archiver and the follower of a standby are dead
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '5+60x30'}
       - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '10x30'}
       - {series: 'kvd_archive_missing{job="restored",instance="c"}', values: '1x30'}
@@ -210,6 +238,7 @@ tests:
   - name: what fires by itself
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_map_epoch{job="kvd",instance="a"}', values: '3x200'}
       - {series: 'kvd_partitions_without_quorum{job="kvd",instance="a"}', values: '7x200'}
       - {series: 'kvd_requests_total{job="kvd",instance="a",result="ok"}', values: '0+90x200'}
@@ -305,6 +334,7 @@ tests:
   - name: short-lived certificates that are renewed in time on a, and not on b, which also keeps crashing
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="a"}', values: '86400x20'}
       - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="b"}', values: '86400x20'}
       - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '30000x20'}
@@ -325,6 +355,7 @@ tests:
   - name: a CA ends beside a fresh short-lived certificate on a, and has a year left on b
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_certificate_lifetime_seconds{job="kvd",instance="a"}', values: '86400x20'}
       - {series: 'kvd_certificate_remaining_seconds{job="kvd",instance="a"}', values: '80000x20'}
       - {series: 'kvd_certificate_ending_seconds{job="kvd",instance="a"}', values: '260000x20'}
@@ -337,6 +368,7 @@ tests:
   - name: everything is about to run out
     interval: 1m
     input_series:
+      - {series: 'up{job="kvd",instance="a"}', values: '1x1000'}
       - {series: 'kvd_disk_size_bytes{job="kvd",instance="a"}', values: '1000x90'}
       - {series: 'kvd_disk_reserve_bytes{job="kvd",instance="a"}', values: '50x90'}
       - {series: 'kvd_disk_free_bytes{job="kvd",instance="a"}', values: '240-1x90'}
