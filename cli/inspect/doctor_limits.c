@@ -52,6 +52,14 @@ static void advise_on_backups(const struct doctor_node *n, struct buf *next)
 	buf_append_str(next, " of the store's files, which neither deleting keys nor adding a node can free");
 }
 
+/** A node reports the free share of its bytes or of its inodes, whichever is smaller. */
+static bool is_short_of_inodes(const struct doctor_node *n)
+{
+	if (n->disk.size == 0 || n->disk_free_pct == 0 || n->disk_free_pct >= DISK_WARNING_PCT)
+		return false;
+	return (double)n->disk_free_pct + 1 < 100.0 * (double)n->disk.free / (double)n->disk.size;
+}
+
 void check_room(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)
@@ -63,8 +71,17 @@ void check_room(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (n->disk_low || n->disk_free_pct < DISK_CRITICAL_PCT)
 			f->severity = DOCTOR_CRITICAL;
 
-		buf_printf(&f->what, "%u%% of %s's disk is free%s", n->disk_free_pct, n->name,
-			   n->disk_low ? ", and it refuses writes that need more space" : "");
+		const char *refusal = n->disk_low ? ", and it refuses writes that need more space" : "";
+		if (is_short_of_inodes(n)) {
+			buf_printf(&f->what, "%u%% of the inodes of %s's disk are free%s", n->disk_free_pct,
+				   n->name, refusal);
+			buf_printf(&f->next,
+				   "remove small files from %s's disk (du --inodes finds them), or grow it",
+				   n->name);
+			continue;
+		}
+
+		buf_printf(&f->what, "%u%% of %s's disk is free%s", n->disk_free_pct, n->name, refusal);
 		if (n->disk.size > 0)
 			append_holders(&n->disk, &f->what);
 

@@ -6,7 +6,8 @@
 #include "base/clock.h"
 #include "base/klog.h"
 
-#define LOOK_MIN_US (20 * USEC_PER_MSEC)
+#define LOOK_MIN_US  (20 * USEC_PER_MSEC)
+#define INODE_ADVICE "the disk has almost no free inodes; remove other files from it, or grow it"
 
 enum {
 	WRITTEN_PER_US_MAX = 1000, /* bytes, by compactions */
@@ -22,12 +23,17 @@ static uint64_t pause_size(const struct brake *b, const struct disk_room *room)
 	return MIN(room->reserve, room->size) + MIN(shared_size, room->default_reserve / 2);
 }
 
+static bool must_pause(const struct brake *b, const struct disk_room *room)
+{
+	return room->free < pause_size(b, room) || disk_room_lacks_inodes(room);
+}
+
 static void log_state(const struct brake *b, const struct disk_room *room)
 {
 	if (b->paused)
 		log_warn("compaction.paused", L_U64("free_bytes", room->free),
 			 L_U64("shared_bytes", atomic_load(&b->backups.shared_size)),
-			 L_STR("action", RECLAIM_BACKUP_ADVICE));
+			 L_STR("action", disk_room_lacks_inodes(room) ? INODE_ADVICE : RECLAIM_BACKUP_ADVICE));
 	else
 		log_info("compaction.resumed", L_U64("free_bytes", room->free));
 }
@@ -36,7 +42,7 @@ void brake_init(struct brake *b, const char *data_dir, uint64_t configured_reser
 {
 	struct disk_room room;
 	backup_space_init(&b->backups, data_dir);
-	b->paused = disk_room_measure(data_dir, configured_reserve, &room) && room.free < pause_size(b, &room);
+	b->paused = disk_room_measure(data_dir, configured_reserve, &room) && must_pause(b, &room);
 	if (b->paused)
 		log_state(b, &room);
 }
@@ -50,7 +56,7 @@ usec_t brake_look(struct brake *b, struct store *store, const struct commit *com
 		return RECLAIM_LOOK_US;
 
 	uint64_t limit = pause_size(b, &room);
-	bool pauses = room.free < limit;
+	bool pauses = must_pause(b, &room);
 	if (pauses && reclaim_is_outdated(reclaim, atomic_load(&b->backups.shared_size)))
 		rocks_space_interrupt(store);
 	if (pauses != b->paused) {

@@ -114,14 +114,15 @@ static void commit_drop(struct commit *c, struct commit_write *write)
 	give_back(&write->link, write->link.next, start_us);
 }
 
-static void log_room(bool low, uint64_t free)
+static void log_room(bool low, const struct disk_room *room)
 {
+	const char *lacking = room->inodes_free < room->inodes_reserve ? "inodes" : "bytes";
 	if (low)
-		log_warn("disk.low", L_U64("free_bytes", free),
+		log_warn("disk.low", L_U64("free_bytes", room->free), L_STR("lacking", lacking),
 			 L_STR("action",
 			       "writes that need more space are refused; kvctl doctor shows what holds the space"));
 	else
-		log_info("disk.enough", L_U64("free_bytes", free));
+		log_info("disk.enough", L_U64("free_bytes", room->free));
 }
 
 uint64_t commit_default_reserve(const char *directory)
@@ -146,18 +147,25 @@ static bool outruns_compaction(const struct commit *c, uint64_t free, uint64_t r
 	return written - settled > free / OVERWRITE_PARTS;
 }
 
+/** What WAS_LOW must recover by a tenth more, so that writes are not turned on and off all the time. */
+static bool is_low(uint64_t free, uint64_t keep, bool was_low)
+{
+	return free < keep || (was_low && free - keep < keep / 10);
+}
+
 static void judge_room(struct commit *c, const struct disk_room *room)
 {
 	struct commit_stats *stats = &c->stats;
 	uint64_t for_clients = MAX(room->default_reserve, atomic_load(&c->store_size) / CLIENT_ROOM_PART);
-	atomic_store(&stats->free_pct, MAX((uint32_t)(100.0 * (double)room->free / (double)room->size), 1u));
+	atomic_store(&stats->free_pct, disk_room_free_pct(room));
 	atomic_store(&stats->free_bytes, room->free);
 	atomic_store(&stats->reserve, MIN(room->reserve, room->size));
 	atomic_store(&stats->move_reserve, MIN(room->reserve, room->size) + for_clients);
 	atomic_store(&stats->disk_bytes, room->size); /* says that the numbers above are known */
 
 	uint64_t last_reserve = MIN(room->reserve, room->default_reserve);
-	atomic_store(&stats->room_exhausted, room->free < last_reserve / 2);
+	atomic_store(&stats->room_exhausted,
+		     room->free < last_reserve / 2 || room->inodes_free < room->inodes_reserve / 2);
 	atomic_store(&stats->room_frozen, outruns_compaction(c, room->free, last_reserve));
 
 	uint64_t keep = room->reserve;
@@ -165,12 +173,12 @@ static void judge_room(struct commit *c, const struct disk_room *room)
 		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * room->default_reserve);
 
 	bool was_low = atomic_load(&stats->room_low);
-	bool low =
-		room->free < keep || (was_low && room->free - keep < keep / 10); /* not on and off all the time */
+	bool low = is_low(room->free, keep, was_low) || is_low(room->inodes_free, room->inodes_reserve, was_low);
 	if (low != was_low)
-		log_room(low, room->free);
+		log_room(low, room);
 	atomic_store(&stats->room_low, low);
-	atomic_store(&stats->room_tight, low || room->free - keep < for_clients);
+	atomic_store(&stats->room_tight,
+		     low || room->free - keep < for_clients || room->inodes_free < 2 * room->inodes_reserve);
 }
 
 static void look_at_room(struct commit *c, usec_t now_us, size_t written)

@@ -49,13 +49,13 @@ struct commit_stats {
 	_Atomic uint64_t busy_us;      /* time spent in the engine */
 	_Atomic uint64_t group_us_max;
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
-	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */
-	_Atomic uint64_t free_bytes;     /* the same in bytes */
+	_Atomic uint32_t free_pct;       /* disk_room_free_pct; 0: not known */
+	_Atomic uint64_t free_bytes;     /* of the disk */
 	_Atomic uint64_t disk_bytes;     /* size of the disk; 0: not known */
 	_Atomic uint64_t reserve;        /* bytes that are to stay free */
 	_Atomic uint64_t move_reserve; /* bytes that moves leave free: the reserve, and room for clients' writes */
 	_Atomic bool room_tight;       /* less than that is free */
-	_Atomic bool room_low;         /* less than is to stay free */
+	_Atomic bool room_low;         /* fewer bytes or inodes than are to stay free */
 	_Atomic bool room_exhausted;   /* less than half of that, and of the default reserve */
 	_Atomic bool room_frozen; /* writes have used their part of the reserve, and must wait until it is freed */
 };

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/capacity_usage.h"
 
-#include <sys/statvfs.h>
-
 #include "base/machine.h"
 #include "server/meter/process.h"
 #include "server/shard/shard.h"
@@ -24,9 +22,9 @@ static void measure_node(struct capacity_usage *o, struct server *s)
 	set(o, CAPACITY_BUFFERS, budget_used(&s->budget), budget_limit(&s->budget));
 	set(o, CAPACITY_BACKUPS, atomic_load(&s->upkeep.brake.backups.count), BACKUPS_MAX);
 
-	struct statvfs disk;
-	if (statvfs(rocks_space_directory(s->store), &disk) == 0)
-		set(o, CAPACITY_INODES, disk.f_files - MIN(disk.f_files, disk.f_favail), disk.f_files);
+	struct disk_room room;
+	if (commit_measure_room(s->commit, &room))
+		set(o, CAPACITY_INODES, room.inodes - room.inodes_free, room.inodes);
 }
 
 static void measure_map(struct capacity_usage *o, struct server *s)

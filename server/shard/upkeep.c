@@ -119,7 +119,11 @@ static void look(struct upkeep *u, struct server *s, usec_t now_us)
 	if (u->repair_due)
 		start_repair(s);
 	u->repair_due = false;
-	reclaim_look(u->reclaim, &facts);
+
+	/* A compaction that cannot create its file stops the node. */
+	struct disk_room room;
+	if (!commit_measure_room(s->commit, &room) || !disk_room_lacks_inodes(&room))
+		reclaim_look(u->reclaim, &facts);
 }
 
 usec_t upkeep_tick(struct upkeep *u, struct server *s)

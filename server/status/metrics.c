@@ -412,7 +412,7 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_disk_garbage_bytes", NUMBER(disk_garbage_bytes), METRIC_ONE,
 	      "Estimated disk space of obsolete records, which a compaction frees"),
 	GAUGE("kvd_disk_free_ratio", MODEL(disk_free_pct), METRIC_PCT,
-	      "Free fraction of the disk that holds the data directory; 0 until it is known"),
+	      "Free fraction of the bytes or inodes of the data disk, whichever is smaller; 0 until it is known"),
 	PARTS("kvd_disk_requests_total", METRIC_COUNTER, "kind", "Reads and write batches requested by shards",
 	      PART("kind=\"read\"", CORE(disk_reads)), PART("kind=\"write\"", CORE(disk_writes))),
 	PARTS("kvd_reads_total", METRIC_COUNTER, "from",

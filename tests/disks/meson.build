@@ -10,6 +10,7 @@ python_tests += {
     'priority': 2, 'env': {'KV_TEST_FILTER': 'removing_*'}},
   'full_disks_ways_out': {'args': [files('full_disks.py'), kvctl, kvd], 'suite': 'slow', 'timeout': 900,
     'priority': 2, 'env': {'KV_TEST_FILTER': '*'}},
+  'inodes': {'args': [files('inodes.py'), kvctl, kvd]},
   'later_formats': {'args': [files('later_formats.py'), kvctl, kvd, kvd_next, plant_record]},
   'one_read': {'args': [files('one_read.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'overwrites': {'args': [files('overwrites.py'), kvctl, kvd]},
