@@ -22,6 +22,7 @@
 #include "server/config/config.h"
 #include "server/config/join.h"
 #include "server/server.h"
+#include "server/shard/own_names.h"
 #include "server/shard/start_files.h"
 #include "server/sys/crash.h"
 #include "server/sys/log_queue.h"
@@ -439,6 +440,9 @@ static void warn_of_files(const struct config *c)
 	struct error err;
 	if (config_has_certificate(c) && tls_new(&files, &tls, &err) != KV_OK)
 		fprintf(stderr, "kvd would not start here: %s\n", err.message);
+	const struct tls_node names = own_names(c, /* map= */ NULL, /* self= */ NULL);
+	if (tls && tls_check_flaws(tls, &names, /* tolerated= */ TLS_NO_HOSTS, &err) != KV_OK)
+		fprintf(stderr, "other nodes would refuse this one: %s\n", err.message);
 	if (join_load_token(c, &join, &err) != KV_OK)
 		fprintf(stderr, "kvd would not join here: %s\n", err.message);
 	char password[PASSWORD_SIZE_MAX + 1];

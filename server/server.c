@@ -30,6 +30,7 @@
 #include "server/disk/tree_store.h"
 #include "server/disk/watchdog.h"
 #include "server/redis/resp_port.h"
+#include "server/shard/own_names.h"
 #include "server/shard/progress.h"
 #include "server/shard/rehash.h"
 #include "server/shard/shard.h"
@@ -216,21 +217,37 @@ static enum kv_status open_tls(struct server *s, struct error *err)
 	return tls_new(&files, &s->tls, err);
 }
 
-/** New connections are made with what the files hold now. */
-static void reload_tls(struct server *s)
+/** New connections are made with what the files hold now. IS_RETRY: nothing has changed but the time. */
+static void reload_tls(struct server *s, bool is_retry)
 {
-	struct error err;
 	if (!s->tls)
 		return;
-	if (tls_reload(s->tls, &err) != KV_OK)
-		log_error("certificate.refused", L_STR("reason", err.message),
-			  L_STR("action", "the previous one stays in use until the files are correct"));
-	else
+
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
+	const struct tls_node names = own_names(s->config, shard_map_copy(s->shards[0], &arena), &s->identity.node);
+	struct error err;
+	enum kv_status status = tls_reload(s->tls, &names, &err);
+	s->tls_is_early = status == KV_AGAIN;
+
+	if (status == KV_OK)
 		log_info("certificate.read", L_STR("file", s->config->tls_cert_file),
 			 L_U64("expires", tls_expires(s->tls)));
+	else if (!is_retry)
+		log_error("certificate.refused", L_STR("reason", err.message),
+			  L_STR("action", "the previous one stays in use until the files are correct"));
 }
 
-/** Reloads the files if they have changed. Returns when to call again. */
+/** A pipe gives its content only once. */
+static bool can_reread_tls(const struct server *s)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(s->tls_paths); i++) {
+		if (!secret_is_rereadable(s->tls_paths[i]))
+			return false;
+	}
+	return true;
+}
+
+/** Reloads the files if they have changed or become valid. Returns when to call again. */
 static usec_t watch_tls(struct server *s)
 {
 	if (!s->tls)
@@ -239,7 +256,9 @@ static usec_t watch_tls(struct server *s)
 	if (now_us >= s->tls_look_us) {
 		s->tls_look_us = now_us + CERTIFICATE_LOOK_US;
 		if (file_watch_look(&s->tls_watch))
-			reload_tls(s);
+			reload_tls(s, /* is_retry= */ false);
+		else if (s->tls_is_early && can_reread_tls(s))
+			reload_tls(s, /* is_retry= */ true);
 	}
 	return s->tls_look_us;
 }
@@ -552,7 +571,7 @@ static bool wait_for_signal(struct server *s, int signal_fd, usec_t until_us)
 	if (info.ssi_signo == SIGHUP) {
 		notify_reloading(&s->notify);
 		settings_reload(&s->settings);
-		reload_tls(s);
+		reload_tls(s, /* is_retry= */ false);
 		notify_reloaded(&s->notify);
 		return false;
 	}

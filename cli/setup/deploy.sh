@@ -148,7 +148,7 @@ ask() {
 here_restart() {
 	[ -d /etc/kvd/admin ] || fail "kvctl has no login on this host; run kvctl setup --renew and deploy node first"
 	if ! check=$(cd / && runuser -u kvd -- kvd --config /etc/kvd/kvd.yaml --check-config 2>&1) ||
-		echo "$check" | grep -q '^kvd would not start'; then
+		echo "$check" | grep -q -e '^kvd would not start' -e '^other nodes would refuse'; then
 		fail "the node was not restarted: $check"
 	fi
 	cmp -s kvd.yaml /etc/kvd/kvd.yaml || echo "deploy: the host keeps its own kvd.yaml; deploy node would replace it" >&2

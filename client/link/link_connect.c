@@ -123,7 +123,7 @@ static void link_open_transport(struct link *link, int fd)
 		return;
 	}
 	if (now_us - set->tls_read_us > CERTIFICATES_FRESH_US) {
-		(void)!tls_reload(set->tls, NULL); /* what was good stays */
+		(void)!tls_reload(set->tls, /* node= */ NULL, NULL); /* what was good stays */
 		set->tls_read_us = now_us;
 	}
 	endpoint_host(link->address, host);

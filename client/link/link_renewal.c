@@ -15,7 +15,7 @@ static struct link *find_outdated(struct link_set *set)
 	for (uint32_t i = 0; i < set->count; i++) {
 		struct link *link = set->all[set->renewal_next++ % set->count];
 		if (link_is_open(link) && tls_is_renewed(set->tls, &link->transport))
-			return tls_reload(set->tls, NULL) == KV_OK ? link : NULL;
+			return tls_reload(set->tls, /* node= */ NULL, NULL) == KV_OK ? link : NULL;
 	}
 	return NULL;
 }

@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "base/machine.h"
 #include "base/secret.h"
+#include "net/tls_flaws.h"
 
 enum {
 	PAYLOAD_MAX = 16 << 10, /* of a record */
@@ -361,12 +362,53 @@ void tls_free(struct tls *tls)
 	free(tls);
 }
 
-enum kv_status tls_reload(struct tls *tls, struct error *err)
+/** The context in use, for SSL_CTX_free. */
+static SSL_CTX *context_ref(struct tls *tls)
+{
+	pthread_mutex_lock(&tls->mutex);
+	SSL_CTX *context = tls->context;
+	SSL_CTX_up_ref(context);
+	pthread_mutex_unlock(&tls->mutex);
+	return context;
+}
+
+struct tls *tls_snapshot(struct tls *tls)
+{
+	struct tls *copy = xcalloc(1, sizeof *copy);
+	copy->context = context_ref(tls);
+	copy->chain = tls_own_chain(tls);
+	pthread_mutex_init(&copy->mutex, NULL);
+	return copy;
+}
+
+unsigned tls_flaws(struct tls *tls, const struct tls_node *node)
+{
+	SSL_CTX *context = context_ref(tls);
+	unsigned flaws = tls_flaws_of(context, node);
+	SSL_CTX_free(context);
+	return flaws;
+}
+
+enum kv_status tls_check_flaws(struct tls *tls, const struct tls_node *node, unsigned tolerated, struct error *err)
+{
+	return tls_flaws_explain(tls_flaws(tls, node) & ~tolerated, node, tls->files.cert, err);
+}
+
+enum kv_status tls_reload(struct tls *tls, const struct tls_node *node, struct error *err)
 {
 	SSL_CTX *fresh;
 	enum kv_status status = context_new(&tls->files, &fresh, err);
 	if (status != KV_OK)
 		return status;
+
+	unsigned flaws = tls_flaws_of(fresh, node);
+	if (flaws != 0)
+		status = tls_flaws_explain(flaws & ~tls_flaws(tls, node), node, tls->files.cert, err);
+	if (status != KV_OK) {
+		SSL_CTX_free(fresh);
+		return status;
+	}
+
 	const struct tls_chain chain = own_chain(fresh);
 	pthread_mutex_lock(&tls->mutex);
 	SSL_CTX *old = tls->context;
@@ -662,31 +704,11 @@ void tls_connect(struct tls *tls, struct transport *t, int fd, const char *host)
 	KV_ASSERT(named);
 }
 
-static bool is_name_of(const GENERAL_NAME *name, struct slice node)
-{
-	static const char prefix[] = "kvd-node:";
-	if (name->type != GEN_URI)
-		return false;
-	struct slice uri = slice_of(ASN1_STRING_get0_data(name->d.uniformResourceIdentifier),
-				    (size_t)ASN1_STRING_length(name->d.uniformResourceIdentifier));
-	size_t size = sizeof prefix - 1;
-	if (uri.size < size || memcmp(uri.data, prefix, size) != 0)
-		return false;
-	struct slice named = slice_of(uri.data + size, uri.size - size);
-	return slice_equal(named, node) || slice_equal(named, slice_str("*"));
-}
-
 enum kv_status tls_check_node(const struct transport *t, struct slice name, struct error *err)
 {
 	if (!t->tls)
 		return KV_OK;
-	const X509 *cert = SSL_get0_peer_certificate(t->tls->ssl);
-	GENERAL_NAMES *names = cert ? X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL) : NULL;
-	bool found = false;
-	for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++)
-		found = is_name_of(sk_GENERAL_NAME_value(names, i), name);
-	GENERAL_NAMES_free(names);
-	if (found)
+	if (tls_flaws_names_node(SSL_get0_peer_certificate(t->tls->ssl), name))
 		return KV_OK;
 	return error_set(err, KV_DENIED, "the certificate of node %.*s lacks URI:kvd-node:%.*s", (int)name.size,
 			 (const char *)name.data, (int)name.size, (const char *)name.data);

@@ -33,8 +33,42 @@ enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct e
 /** Connections use it no more. NULL is allowed. */
 void tls_free(struct tls *tls);
 
-/** Reads the files again, for connections that begin from now on. After an error all stays as it was. */
-enum kv_status tls_reload(struct tls *tls, struct error *err);
+/** Another handle, for tls_free, with what TLS has read last. It may outlive TLS, but cannot be reloaded. */
+struct tls *tls_snapshot(struct tls *tls);
+
+enum { TLS_HOSTS_MAX = 2, TLS_NAME_SIZE = 256 };
+
+/** What peers and clients expect of a node's certificate. */
+struct tls_node {
+	char name[TLS_NAME_SIZE];
+	char hosts[TLS_HOSTS_MAX][TLS_NAME_SIZE]; /* that clients dial; empty: none */
+};
+
+/** Why the other side would refuse our certificate, if it has our CA file and our clock. */
+enum tls_flaw {
+	TLS_TOO_EARLY = 1 << 0,
+	TLS_UNTRUSTED = 1 << 1,
+	TLS_NO_SERVER = 1 << 2, /* its usage is restricted */
+	TLS_NO_CLIENT = 1 << 3,
+	TLS_NO_NODE = 1 << 4,
+	TLS_NO_HOST = 1 << 5, /* the first of the node's hosts; the others have the following bits */
+
+	TLS_NO_HOSTS = ((1 << TLS_HOSTS_MAX) - 1) * TLS_NO_HOST,
+	TLS_PEER_FLAWS = TLS_UNTRUSTED | TLS_NO_SERVER | TLS_NO_CLIENT | TLS_NO_NODE,
+};
+
+/** The set of flaws of our certificate as that of NODE, or of a client if NODE is NULL. A client's CA file need not have its own CA. */
+unsigned tls_flaws(struct tls *tls, const struct tls_node *node);
+
+/** Fails if there are flaws besides TOLERATED: with KV_AGAIN if time alone cures them, and otherwise with KV_INVALID. */
+enum kv_status tls_check_flaws(struct tls *tls, const struct tls_node *node, unsigned tolerated, struct error *err);
+
+/**
+ * Reads the files again, for connections that begin from now on. Fails as tls_new does, or as tls_check_flaws for a flaw that the
+ * certificate in use does not have. One that both have may be harmless: clients can expect another name, for example. After an error
+ * all stays as it was.
+ */
+enum kv_status tls_reload(struct tls *tls, const struct tls_node *node, struct error *err);
 
 /** When the first certificate of our chain expires (ours, an intermediate or the CA), in seconds since 1970; 0 without one. */
 uint64_t tls_expires(struct tls *tls);

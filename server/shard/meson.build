@@ -15,6 +15,7 @@ server_sources += files(
   'memory_bound.c',
   'node.c',
   'node_disk.c',
+  'own_names.c',
   'page_fetch.c',
   'parcel.c',
   'poll_room.c',

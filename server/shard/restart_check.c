@@ -90,7 +90,7 @@ static bool judge_files(struct restart_check *r, const struct server *s, usec_t 
 	if (r->asked_us == 0) {
 		r->asked_us = now_us;
 		r->reader->has_expired = s->tls && tls_expires(s->tls) <= clock_wall_us() / USEC_PER_SEC;
-		start_files_follow_map(&r->reader->files, s);
+		start_files_follow(&r->reader->files, s);
 		atomic_store(&r->reader->is_reading, true);
 		sem_post(&r->reader->asked);
 	}
@@ -115,7 +115,16 @@ static bool has_room(const struct server *s, uint64_t replay_size, struct error 
 {
 	struct disk_room room;
 	uint64_t needed = FILES_ROOM + replay_size;
-	if (!commit_measure_room(s->commit, &room) || room.free >= needed)
+	if (!commit_measure_room(s->commit, &room))
+		return true;
+
+	if (disk_room_lacks_inodes(&room)) {
+		(void)!error_set(err, KV_NO_SPACE, "a start creates files, and the disk has only %ju free inodes",
+				 (uintmax_t)room.inodes_free);
+		return false;
+	}
+
+	if (room.free >= needed)
 		return true;
 	(void)!error_set(err, KV_NO_SPACE, "a start needs up to %ju bytes of disk space, and %ju are free",
 			 (uintmax_t)needed, (uintmax_t)room.free);

@@ -95,6 +95,7 @@ struct server {
 	const char *tls_paths[3];
 	struct file_watch tls_watch;   /* of those; private to server_run */
 	usec_t tls_look_us;            /* the same */
+	bool tls_is_early;             /* the same: the files were refused only because they are not valid yet */
 	int wake_fd;                   /* of server_run: a shard went quiet, or failed */
 	_Atomic bool failed, refused;  /* refused: failed because of its identity or version */
 	_Atomic bool retired;          /* left the cluster, as it was told to */

@@ -9,6 +9,7 @@
 #include "net/tls.h"
 #include "proto/codec.h"
 #include "server/access/peer_gate.h"
+#include "server/shard/own_names.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
@@ -21,14 +22,58 @@
 /** Reading it could block, and whoever starts the node fills it again. */
 static bool is_pipe(const char *path) { return access(path, F_OK) == 0 && !secret_is_rereadable(path); }
 
-static bool has_tls_files(const struct config *c, struct error *err)
+/** NULL if the node is in no cluster. */
+static const struct map_desc *decode_map(const struct start_files *f, struct arena *arena, struct map_desc *map)
+{
+	if (f->map.size == 0)
+		return NULL;
+	enum kv_status status = codec_map_decode(buf_slice(&f->map), arena, map);
+	KV_ASSERT(status == KV_OK); /* this process encoded it */
+	return map;
+}
+
+static bool has_peers(const struct map_desc *map)
+{
+	uint32_t members = 0;
+	for (uint32_t i = 0; map && i < map->node_count; i++) {
+		if (map->nodes[i].state != NODE_REMOVED)
+			members++;
+	}
+	return members > 1;
+}
+
+/** The flaws of a certificate that make a start with C no worse than the present one. */
+static unsigned tolerated_flaws(const struct start_files *f, const struct config *c, const struct map_desc *map)
+{
+	/* Only experience shows which name clients expect. */
+	unsigned flaws = TLS_NO_HOSTS | TLS_PEER_FLAWS;
+	if (f->tls) {
+		const struct tls_node names = own_names(&f->config, map, &f->identity.node);
+		flaws = tls_flaws(f->tls, &names);
+	}
+
+	/* While TLS is being turned on, the peers may not have seen the certificate yet. */
+	bool is_proven = f->tls && c->tls_mode == f->config.tls_mode;
+	if (!is_proven && has_peers(map))
+		flaws &= ~(unsigned)TLS_PEER_FLAWS;
+	return flaws;
+}
+
+static bool has_tls_files(const struct start_files *f, const struct config *c, struct error *err)
 {
 	const struct tls_files files = {.ca = c->tls_ca_file, .cert = c->tls_cert_file, .key = c->tls_key_file};
 	if (!config_has_certificate(c) || is_pipe(files.ca) || is_pipe(files.cert) || is_pipe(files.key))
 		return true;
 
 	struct tls *tls = NULL;
-	enum kv_status status = tls_new(&files, &tls, err);
+	if (tls_new(&files, &tls, err) != KV_OK)
+		return false;
+
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
+	struct map_desc decoded;
+	const struct map_desc *map = decode_map(f, &arena, &decoded);
+	const struct tls_node names = own_names(c, map, &f->identity.node);
+	enum kv_status status = tls_check_flaws(tls, &names, tolerated_flaws(f, c, map), err);
 	tls_free(tls);
 	return status == KV_OK;
 }
@@ -110,9 +155,8 @@ static bool is_known_at(const struct start_files *f, const char *peer_address, s
 {
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX / 2);
 	struct map_desc map;
-	enum kv_status status = codec_map_decode(buf_slice(&f->map), &arena, &map);
-	KV_ASSERT(status == KV_OK); /* this process encoded it */
-	return identity_check_map(&f->identity, &map, peer_address, /* moved= */ false, err) == KV_OK;
+	return identity_check_map(&f->identity, decode_map(f, &arena, &map), peer_address, /* moved= */ false,
+				  err) == KV_OK;
 }
 
 static bool has_addresses(const struct start_files *f, const struct config *c, struct error *err)
@@ -133,7 +177,7 @@ static bool has_addresses(const struct start_files *f, const struct config *c, s
 
 static enum restart_obstacle judge_config(const struct start_files *f, const struct config *c, struct error *err)
 {
-	if (!has_tls_files(c, err))
+	if (!has_tls_files(f, c, err))
 		return RESTART_TLS;
 	if (!has_encryption_key(f, c, err))
 		return RESTART_ENCRYPTION_KEY;
@@ -176,8 +220,11 @@ enum restart_obstacle start_files_judge(struct start_files *f, bool has_expired,
 	return found;
 }
 
-void start_files_follow_map(struct start_files *f, const struct server *s)
+void start_files_follow(struct start_files *f, const struct server *s)
 {
+	tls_free(f->tls);
+	f->tls = s->tls ? tls_snapshot(s->tls) : NULL;
+
 	bool was_in_cluster = f->map.size > 0;
 	shard_told_copy(s->shards[0], SHARD_MAP, &f->map);
 
@@ -218,4 +265,5 @@ void start_files_release(struct start_files *f)
 	free(f->config_file);
 	free(f->encrypted_store);
 	buf_release(&f->map);
+	tls_free(f->tls);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Reads a node's files as its next start would, whenever one has changed: the configuration, TLS files, encryption key and peer secret.
- * It tries the addresses if they have changed. It does not read pipes or verify the store.
+ * It judges the certificate as peers and clients would, and tries the addresses if they have changed. It does not read pipes or verify the store.
  *
  * A mount or a name server that hangs blocks start_files_judge for as long. So the struct has copies of what it needs, and may outlive its server.
  * One thread at a time. No call fails.
@@ -16,6 +16,7 @@
 #include "server/sys/file_watch.h"
 
 struct server;
+struct tls;
 
 /** Private, and must not move. */
 struct start_files {
@@ -27,6 +28,7 @@ struct start_files {
 	struct door_ports held; /* their addresses only */
 	bool has_new_addresses; /* its file did, at the last reading */
 	struct buf map;         /* as it is stored; empty: the node is in no cluster */
+	struct tls *tls;        /* what the node uses now; NULL: nothing */
 
 	const char *paths[6];
 	struct file_watch watch;
@@ -38,7 +40,7 @@ void start_files_init(struct start_files *f, const struct server *s);
 void start_files_release(struct start_files *f);
 
 /** Call it before start_files_judge, while S is open. Touches no file. */
-void start_files_follow_map(struct start_files *f, const struct server *s);
+void start_files_follow(struct start_files *f, const struct server *s);
 
 /** ERR explains an obstacle. HAS_EXPIRED: the certificate in use has, so even unchanged files are read. */
 enum restart_obstacle start_files_judge(struct start_files *f, bool has_expired, struct error *err);

@@ -210,7 +210,8 @@ static void a_certificate_is_for_the_host_that_is_dialled(void **state)
 	struct cluster *c = make_cluster(1);
 	struct kv_error err;
 	certs_make(certs, "n0", "ca", "DNS:db.example,URI:kvd-node:n0", HOUR_S);
-	reload(&c->nodes[0], "event=certificate.read", 1);
+	process_kill(&c->nodes[0]); /* a reload would not give up the address */
+	cluster_start(c, 0);
 	assert_told(c, "ca", "client", "its certificate is not valid for that address");
 	server_name = "db2.example";
 	assert_told(c, "ca", "client", "its certificate is not valid for that name");

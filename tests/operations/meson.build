@@ -15,8 +15,10 @@ python_tests += {
   'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
   'region_changes': {'args': [files('region_changes.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'renewal': {'args': [files('renewal.py'), kvctl, kvd]},
   'reports': {'args': [files('reports.py'), kvctl, kvd]},
   'running': {'args': [files('running.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
   'running_out': {'args': [files('running_out.py'), kvctl, kvd]},
+  'source_ports': {'args': [files('source_ports.py'), kvctl, kvd]},
   'stalled_readers': {'args': [files('stalled_readers.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
 }

@@ -429,7 +429,7 @@ static void a_certificate_that_expired_meanwhile_is_refused(void **state)
 		certs_make(dir, "brief", "ca", CERTS_NAMES, seconds);
 		seconds *= 2;
 	} while (side_open(&p.sides[1], "ca", "brief", &err) != KV_OK);
-	while (tls_reload(p.sides[1].tls, &err) == KV_OK)
+	while (tls_reload(p.sides[1].tls, /* node= */ NULL, &err) == KV_OK)
 		; /* as long as it lasts */
 	assert_non_null(strstr(err.message, "brief.pem: the certificate has expired"));
 	pair_make(&p, NULL, /* certified: */ true);
@@ -653,10 +653,10 @@ static void files_are_read_again_unless_they_are_bad(void **state)
 	side_make(&p.sides[1], "ca", "renewed");
 	uint64_t before = tls_expires(p.sides[1].tls);
 	certs_make(dir, "renewed", "ca", "URI:kvd-node:new", 2 * HOUR_S);
-	assert_int_equal(tls_reload(p.sides[1].tls, &err), KV_OK);
+	assert_int_equal(tls_reload(p.sides[1].tls, /* node= */ NULL, &err), KV_OK);
 	assert_in_range(tls_expires(p.sides[1].tls) - before, HOUR_S, HOUR_S + 600);
 	certs_make(dir, "renewed", "ca", "URI:kvd-node:bad", -1);
-	assert_int_equal(tls_reload(p.sides[1].tls, &err), KV_INVALID);
+	assert_int_equal(tls_reload(p.sides[1].tls, /* node= */ NULL, &err), KV_INVALID);
 	pair_make(&p, NULL, /* certified: */ false);
 	greet(&p);
 	assert_greeted(&p);
