@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The command of kvctl lock, elect and watch: all of it ends before the lock passes on or with the watch, and it can use the terminal.
+"""The command of kvctl lock, elect and watch: all of it ends in time, and it can use the terminal.
 
 usage: lock.py KVCTL KVD
 """
@@ -112,7 +112,8 @@ def start_watch(ctl, key, script, manner='polite', ignored=()):
     return subprocess.Popen([ctl.kvctl, 'watch', key, '--key', '--initial', '--limit', '1',
                              '--cursor-file', ctl.path(f'{key}.cursor'), '--', 'sh', '-c', script, 'sh',
                              sys.executable, '-c', WORKER, ctl.path(key), manner],
-                            env=ctl.environment, stdout=subprocess.PIPE, start_new_session=True, preexec_fn=set_signals)
+                            env=ctl.environment, stdout=subprocess.PIPE, start_new_session=True,
+                            preexec_fn=set_signals)
 
 
 def works(ctl, key):

@@ -72,7 +72,7 @@ PROJECT = {
     'tests/cluster/plant.c': ['base/*', 'schema/*', 'proto/codec.h', 'replication/model/record.h', 'storage/keyspace.h',
                               'storage/store_rocks.h', 'tests/cluster/*'],
     # What the previous and the next release can do, linked in the place of server/sys/release.c.
-    'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
+    'tests/cluster/release_next.c': ['base/feature.h', 'proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/progress': ['base/*', 'verify/*', 'kv/*', 'bench/cost/*', 'tests/progress/*'],
     'tests/compat': ['kv/*', 'tests/compat/*'],

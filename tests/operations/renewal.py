@@ -103,8 +103,9 @@ def main():
     with Nodes(*sys.argv[1:3]) as c:
         pathlib.Path(c.path('index')).touch()
         pathlib.Path(c.path('ca.cnf')).write_text(
-            f'[ca]\ndefault_ca = ca\ndatabase = {c.path("index")}\nserial = {c.path("serial")}\nunique_subject = no\n'
-            'default_md = sha256\ncopy_extensions = copy\npolicy = names\n[names]\ncommonName = supplied\n')
+            f'[ca]\ndefault_ca = ca\ndatabase = {c.path("index")}\nserial = {c.path("serial")}\n'
+            'unique_subject = no\ndefault_md = sha256\ncopy_extensions = copy\n'
+            'policy = names\n[names]\ncommonName = supplied\n')
         for ca in 'ca', 'other':
             openssl('req', '-x509', *KEY, '-days', '900', *CA, '-keyout', c.path(f'{ca}.key'),
                     '-out', c.path(f'{ca}.pem'))

@@ -26,7 +26,8 @@ def ports_of_links_to(port):
 def links_leave_reserved_ports_alone(kvctl, kvd):
     shared_network = os.readlink('/proc/self/ns/net')
     with Nodes(kvctl, kvd) as c:
-        if os.readlink('/proc/self/ns/net') == shared_network or not os.access('/proc/sys/net/ipv4/ip_forward', os.W_OK):
+        may_configure = os.access('/proc/sys/net/ipv4/ip_local_port_range', os.W_OK)
+        if os.readlink('/proc/self/ns/net') == shared_network or not may_configure:
             raise Skipped('it needs a network namespace of its own')
         pathlib.Path('/proc/sys/net/ipv4/ip_local_port_range').write_text(f'{GIVEN[0]} {GIVEN[-1]}')
         pathlib.Path('/proc/sys/net/ipv4/ip_local_reserved_ports').write_text(','.join(map(str, RESERVED)))
