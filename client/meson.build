@@ -38,12 +38,12 @@ endif
 
 client_pc = {'filebase': 'kvclient', 'name': 'kvclient', 'description': 'Client library of kvd, a replicated key-value store'}
 if client_static_only
-  client_needs = [openssl_dep, protobuf_c_dep, event_dep, xxhash_dep, threads_dep]
+  client_needs = [openssl_dep, protobuf_c_dep, event_dep, xxhash_dep, threads_dep, math_dep]
   import('pkgconfig').generate(libraries: ['-L${libdir}', '-lkvclient', client_needs], kwargs: client_pc)
   meson.override_dependency('kvclient',
     declare_dependency(link_with: client_archive, include_directories: client_inc, dependencies: client_needs))
 else
-  import('pkgconfig').generate(client_shared, libraries_private: ['-lssl', '-lcrypto', '-lprotobuf-c', '-levent_core', '-lxxhash'],
+  import('pkgconfig').generate(client_shared, libraries_private: ['-lssl', '-lcrypto', '-lprotobuf-c', '-levent_core', '-lxxhash', '-lm'],
     kwargs: client_pc)
   meson.override_dependency('kvclient', client_shared_dep)
 endif
@@ -54,7 +54,7 @@ client_cmake = {
   'version': meson.project_version(),
   'kind': client_static_only ? 'STATIC' : 'SHARED',
   'file': client_static_only ? 'libkvclient.a' : 'libkvclient.so',
-  'needs': client_static_only ? 'ssl;crypto;protobuf-c;event_core;xxhash;pthread' : '',
+  'needs': client_static_only ? 'ssl;crypto;protobuf-c;event_core;xxhash;pthread;m' : '',
   'pointer_size': cc.sizeof('void *'),
   'cmakedir': get_option('prefix') / client_cmake_dir,
   'includedir': get_option('prefix') / get_option('includedir'),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
+#include "collection/operand.h"
 #include "proto/request_facts.h"
 #include "proto/request_flags.h"
 #include "replication/bucket/census.h"
@@ -120,10 +121,19 @@ static enum kv_status check_replies(const struct msg *m, const char **ret_text)
 	return KV_INVALID;
 }
 
-static enum kv_status check_update(const struct msg *m, const char **ret_text)
+static enum kv_status check_update(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
-	*ret_text = write_update_flaw(&m->request);
-	return *ret_text ? KV_INVALID : KV_OK;
+	const struct msg_request *r = &m->request;
+	*ret_text = write_update_flaw(r);
+	if (*ret_text)
+		return KV_INVALID;
+
+	const struct slice operand = slice_of(r->value.data, r->value.size - r->update.match_size);
+	if (r->update.action == UPDATE_COLLECTION && !core_knows_command(core, coll_operand_flags(operand))) {
+		*ret_text = COMMAND_LEVEL_TEXT;
+		return KV_UNSUPPORTED;
+	}
+	return KV_OK;
 }
 
 /** M, which has ACKS_ANY, is a client's. The replicas rely on what the node that forwards it has checked. */
@@ -174,7 +184,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	if (status == KV_OK && replies_are_several(r->replies))
 		status = check_replies(m, ret_text);
 	if (status == KV_OK && m->opcode == OP_UPDATE)
-		status = check_update(m, ret_text);
+		status = check_update(core, m, ret_text);
 	if (status != KV_OK)
 		return status;
 	if (op_is_page(m->opcode)) {

@@ -12,16 +12,17 @@
 
 /* What the Redis port serves beside COLL_COMMANDS. That port may be closed, so it is not asked. tests/cli/load_redis.py compares the two. */
 static const char served[] =
-	"append auth blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client client|getname "
-	"client|id client|info client|reply client|setinfo client|setname command command|count command|docs "
-	"command|info command|list config config|get dbsize decr decrby del delifeq discard echo eval eval_ro "
-	"evalsha evalsha_ro exec exists expire expireat expiretime flushall flushdb get getdel getex getrange "
-	"getset hello incr incrby incrbyfloat info keys mget mset msetnx multi persist pexpire pexpireat "
-	"pexpiretime ping psetex psubscribe pttl publish pubsub pubsub|channels pubsub|numpat pubsub|numsub "
-	"pubsub|shardchannels pubsub|shardnumsub punsubscribe quit rename renamenx reset scan script "
-	"script|exists script|flush script|kill script|load select set setex setnx setrange spublish "
-	"ssubscribe strlen subscribe sunsubscribe time touch ttl type unlink unsubscribe unwatch wait watch "
-	"xread xreadgroup ";
+	"append auth blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client client|capa "
+	"client|getname client|help client|id client|info client|no-evict client|no-touch client|reply "
+	"client|setinfo client|setname command command|count command|docs command|help command|info command|list "
+	"config config|get config|help copy dbsize decr decrby del delifeq discard echo eval eval_ro evalsha "
+	"evalsha_ro exec exists expire expireat expiretime flushall flushdb georadius georadiusbymember get "
+	"getdel getex getrange getset hello incr incrby incrbyfloat info keys mget move mset msetex msetnx multi "
+	"persist pexpire pexpireat pexpiretime ping psetex psubscribe pttl publish pubsub pubsub|channels "
+	"pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe quit "
+	"randomkey rename renamenx reset scan script script|exists script|flush script|help script|kill "
+	"script|load select set setex setnx setrange sort sort_ro spublish ssubscribe strlen subscribe substr "
+	"sunsubscribe time touch ttl type unlink unsubscribe unwatch wait waitaof watch xread xreadgroup ";
 
 /* Replicas, monitoring and operators send these, so they say nothing about the application. */
 static const char administrative[] =

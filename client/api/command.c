@@ -91,6 +91,8 @@ static enum kv_status prepare(struct api_command *c, const struct kv_options *op
 				      : "XREAD and XREADGROUP take no BLOCK here; wait for the key to change, then read it");
 	}
 	const struct coll_command *command = coll_command_find(argv[0]);
+	if (command)
+		command = coll_command_narrow(command, (uint32_t)count);
 	/* A write that is sent again under its ID must be the same request. */
 	uint64_t seed =
 		c->options.write ? hash_u64(c->options.write->client + c->options.write->seq) : rng_entropy();

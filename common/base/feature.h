@@ -12,7 +12,9 @@
 #define LEVEL_ADOPTED 12 /* no earlier release runs; it brings nothing else */
 #define LEVEL_HIGHEST 13 /* that of this release, at which a new cluster runs */
 
-#define FEATURE_LOCK_JOURNAL 13 /* a lock is a promise in a journal, and the Redis port reuses its transaction records */
+#define FEATURE_NEW_COMMANDS 13 /* the commands with COLL_LEVEL_13 may travel between nodes */
+#define FEATURE_LOCK_JOURNAL                                                                                       \
+	13 /* a lock is a promise in a journal, and the Redis port reuses its transaction records */
 #define FEATURE_FIELD_EXPIRY 13 /* the fields of a hash can expire */
 
 /** The level at which a map that was written at STORED runs. Every node applies the same rule, so they need no agreement. */

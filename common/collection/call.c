@@ -79,6 +79,32 @@ bool coll_either(struct coll_call *call, uint32_t index, const char *first, cons
 	return *ret || coll_arg_is(call, index, first) || coll_fail(call, REASON_SYNTAX);
 }
 
+bool coll_take_option(const struct coll_call *call, uint32_t *at, const char *name, uint32_t values)
+{
+	bool is_there = *at + values < call->argc && coll_arg_is(call, *at, name);
+	*at += is_there;
+	return is_there;
+}
+
+void coll_dispatch(struct coll_call *call, const char *command, const struct coll_subcommand *subcommands)
+{
+	const struct coll_subcommand *sub = subcommands;
+	while (sub->name && !coll_arg_is(call, 1, sub->name))
+		sub++;
+	if (!sub->name && !coll_arg_is(call, 1, "help")) {
+		coll_fail(call, "unknown subcommand '%.*s'. Try %s HELP.", RESP_QUOTE(call->argv[1]), command);
+	} else if (!coll_arity_allows(&(struct coll_command){.arity = sub->name ? sub->arity : 2}, call->argc)) {
+		coll_fail(call, "wrong number of arguments for '%s|%s' command", call->command->name,
+			  sub->name ? sub->name : "help");
+	} else if (sub->name) {
+		sub->run(call);
+	} else {
+		resp_reply_array(call->out, (size_t)(sub - subcommands));
+		for (sub = subcommands; sub->name; sub++)
+			buf_printf(call->out, "+%s %s\r\n", command, sub->usage);
+	}
+}
+
 bool coll_mpop(struct coll_call *call, const char *start, const char *end, struct coll_mpop *ret)
 {
 	int64_t keys;
@@ -146,6 +172,25 @@ bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, str
 	return *ret != NULL;
 }
 
+bool coll_open_string(struct coll_call *call, uint32_t index, struct slice *ret)
+{
+	const struct coll_key *key = &call->keys[index];
+	*ret = key->exists ? key->value : slice_of(NULL, 0);
+	return !key->exists || key->type == VALUE_STRING || coll_fail_type(call);
+}
+
+void coll_store_string(struct coll_call *call, enum coll_change change)
+{
+	struct coll_key *key = call->keys;
+	KV_ASSERT(coll_goes_on(call));
+	buf_release(&key->made);
+	key->made = call->progress->stored;
+	key->made_type = VALUE_STRING;
+	key->made_count = key->made.size > 0;
+	key->change = change;
+	call->progress->stored = BUF_INIT;
+}
+
 struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index)
 {
 	struct coll_progress *p = call->progress;
@@ -194,7 +239,7 @@ bool coll_may_store(struct coll_call *call)
 	       coll_fail_as(call, FAILURE_TOO_LARGE, "%s", key->room ? STORE_SIZE_ERROR : COLL_SIZE_ERROR);
 }
 
-static void order_store(struct coll_call *call, enum value_type type, uint32_t count)
+void coll_store_encoded(struct coll_call *call, enum value_type type, uint32_t count)
 {
 	KV_ASSERT(call->command->flags & COLL_STORES);
 	call->progress->stored_type = type;
@@ -204,7 +249,7 @@ static void order_store(struct coll_call *call, enum value_type type, uint32_t c
 
 void coll_store_tuples(struct coll_call *call, enum value_type type)
 {
-	order_store(call, type, call->progress->tuples.count);
+	coll_store_encoded(call, type, call->progress->tuples.count);
 }
 
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span)
@@ -225,7 +270,7 @@ void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll
 		else
 			coll_collect(call, view->trees, &item, sizeof item);
 	}
-	order_store(call, view->type, coll_span_count(span));
+	coll_store_encoded(call, view->type, coll_span_count(span));
 }
 
 /* ---- replies ---- */
@@ -237,6 +282,12 @@ bool coll_may_reply(struct coll_call *call)
 		coll_fail_as(call, FAILURE_TOO_LARGE,
 			     "the reply would exceed %u MiB; ask for fewer items at a time", size_max >> 20);
 	return !call->failed;
+}
+
+bool coll_replies_on(struct coll_call *call, uint64_t cost)
+{
+	call->progress->replied = call->out->size - call->start;
+	return coll_may_reply(call) && coll_step(&call->progress->effort, cost);
 }
 
 void coll_reply_head(struct coll_call *call, enum coll_shape shape, uint32_t count)

@@ -68,6 +68,19 @@ MUST_USE bool coll_at_least(struct coll_call *call, uint32_t index, int64_t leas
 /** Reads one of two words. *RET is true for the second. */
 MUST_USE bool coll_either(struct coll_call *call, uint32_t index, const char *first, const char *second, bool *ret);
 
+/** If the argument *AT is NAME and at least VALUES more follow, steps over that name and returns true. */
+MUST_USE bool coll_take_option(const struct coll_call *call, uint32_t *at, const char *name, uint32_t values);
+
+struct coll_subcommand {
+	const char *name; /* NULL ends a list */
+	int arity;
+	const char *usage;
+	void (*run)(struct coll_call *call);
+};
+
+/** Runs the subcommand in the first argument, or HELP. COMMAND is the name in capitals. */
+void coll_dispatch(struct coll_call *call, const char *command, const struct coll_subcommand *subcommands);
+
 /** What LMPOP or ZMPOP asks for. */
 struct coll_mpop {
 	uint32_t key; /* the first that exists */
@@ -82,6 +95,12 @@ MUST_USE bool coll_mpop(struct coll_call *call, const char *start, const char *e
 
 /** Opens key number INDEX as TYPE; an absent key is empty. The call owns the view. */
 MUST_USE bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, struct coll_view **ret);
+
+/** The bytes of key number INDEX, which has to be a string; an absent key has none. */
+MUST_USE bool coll_open_string(struct coll_call *call, uint32_t index, struct slice *ret);
+
+/** Gives the string in the call's `stored` to the first key. Nothing can fail after this. */
+void coll_store_string(struct coll_call *call, enum coll_change change);
 
 /** The edits of the opened key number INDEX, which thereby counts as changed. They last into the next run, so list each once. */
 struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index);
@@ -98,6 +117,9 @@ bool coll_may_store(struct coll_call *call);
 /** Orders that the tuples replace the first key, and replies with their number. */
 void coll_store_tuples(struct coll_call *call, enum value_type type);
 
+/** Likewise for the plain value of COUNT items in the call's `stored`, if there are no tuples. */
+void coll_store_encoded(struct coll_call *call, enum value_type type, uint32_t count);
+
 /** Likewise for the items of SPAN. Uses coll_state. */
 void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span);
 
@@ -105,6 +127,9 @@ void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll
 
 /** False once the call has failed, which it does here if its reply is too long. Every loop that replies asks this. */
 bool coll_may_reply(struct coll_call *call);
+
+/** One step (effort.h) of a loop in which the command's function itself replies. The next run keeps the reply so far. */
+MUST_USE bool coll_replies_on(struct coll_call *call, uint64_t cost);
 
 /** The shape of WITHSCORES and WITHVALUES. */
 static inline enum coll_shape coll_pairs(const struct coll_call *call)

@@ -11,13 +11,6 @@ enum { BYTE_BITS = 8, WORD_BITS = 64, BITOP_SOURCES = 3 /* the first of these ar
 
 __extension__ typedef __int128 wide_int; /* holds the sum of any field and any increment */
 
-static bool open_string(struct coll_call *call, uint32_t index, struct slice *ret)
-{
-	const struct coll_key *key = &call->keys[index];
-	*ret = key->exists ? key->value : slice_of(NULL, 0);
-	return !key->exists || key->type == VALUE_STRING || coll_fail_type(call);
-}
-
 /** Pads the new string with zeros to SIZE bytes. */
 static bool grow(struct coll_call *call, uint64_t size)
 {
@@ -38,19 +31,6 @@ static bool copy_string(struct coll_call *call, struct slice old, uint64_t bits)
 {
 	buf_append_slice(&call->progress->stored, old);
 	return grow(call, MAX((bits + BYTE_BITS - 1) / BYTE_BITS, (uint64_t)old.size));
-}
-
-/** Gives the new string to the first key. Nothing can fail after this. */
-static void store_string(struct coll_call *call, enum coll_change change)
-{
-	struct coll_key *key = call->keys;
-	KV_ASSERT(coll_goes_on(call));
-	buf_release(&key->made);
-	key->made = call->progress->stored;
-	key->made_type = VALUE_STRING;
-	key->made_count = key->made.size > 0;
-	key->change = change;
-	call->progress->stored = BUF_INIT;
 }
 
 static uint8_t mask_of(uint64_t offset) { return (uint8_t)(0x80u >> offset % BYTE_BITS); }
@@ -83,7 +63,7 @@ void coll_getbit(struct coll_call *call)
 {
 	struct slice bitmap;
 	uint64_t offset;
-	if (parse_offset(call, 2, /* width= */ 0, &offset) && open_string(call, 0, &bitmap))
+	if (parse_offset(call, 2, /* width= */ 0, &offset) && coll_open_string(call, 0, &bitmap))
 		resp_reply_integer(call->out, bit_at(bitmap, offset));
 }
 
@@ -94,12 +74,12 @@ void coll_setbit(struct coll_call *call)
 	bool bit = coll_arg_is(call, 3, "1");
 	if (parse_offset(call, 2, /* width= */ 0, &offset) && !bit && !coll_arg_is(call, 3, "0"))
 		coll_fail(call, "bit is not an integer or out of range");
-	if (call->failed || !open_string(call, 0, &old))
+	if (call->failed || !coll_open_string(call, 0, &old))
 		return;
 	resp_reply_integer(call->out, bit_at(old, offset));
 	if ((offset / BYTE_BITS >= old.size || bit_at(old, offset) != bit) && copy_string(call, old, offset + 1)) {
 		set_bit(&call->progress->stored, offset, bit);
-		store_string(call, COLL_CHANGED);
+		coll_store_string(call, COLL_CHANGED);
 	}
 }
 
@@ -142,7 +122,7 @@ void coll_bitcount(struct coll_call *call)
 {
 	struct slice bitmap;
 	struct bit_range r;
-	if (!parse_range(call, 2, &r) || !open_string(call, 0, &bitmap))
+	if (!parse_range(call, 2, &r) || !coll_open_string(call, 0, &bitmap))
 		return;
 
 	int64_t count = 0;
@@ -164,7 +144,7 @@ void coll_bitpos(struct coll_call *call)
 	bool has_last = call->argc > 4;
 	if (coll_integer(call, 2, &bit) && bit != 0 && bit != 1)
 		coll_fail(call, "The bit argument must be 1 or 0.");
-	if (call->failed || !parse_range(call, 3, &r) || !open_string(call, 0, &bitmap))
+	if (call->failed || !parse_range(call, 3, &r) || !coll_open_string(call, 0, &bitmap))
 		return;
 	if (!call->keys->exists) {
 		resp_reply_integer(call->out, bit ? -1 : 0);
@@ -215,14 +195,14 @@ void coll_bitop(struct coll_call *call)
 		coll_fail(call, "BITOP NOT must be called with a single source key.");
 	for (uint32_t *done = coll_state(call, sizeof *done); BITOP_SOURCES + *done < call->argc; ++*done) {
 		struct slice source;
-		if (call->failed || !open_string(call, 1 + *done, &source) || !grow(call, source.size) ||
+		if (call->failed || !coll_open_string(call, 1 + *done, &source) || !grow(call, source.size) ||
 		    !coll_step(&p->effort, COST_ITEM + p->stored.size / BYTES_PER_COST))
 			return;
 		combine(*done == 0 && operation == BIT_AND ? BIT_OR : operation, &p->stored, source);
 	}
 	resp_reply_integer(call->out, (int64_t)p->stored.size);
 	if (p->stored.size > 0 || call->keys->exists)
-		store_string(call, COLL_REPLACED);
+		coll_store_string(call, COLL_REPLACED);
 }
 
 /* ---- BITFIELD ---- */
@@ -354,7 +334,7 @@ void coll_bitfield(struct coll_call *call)
 	bool writes = s->end > 0;
 	if (writes && !(call->command->flags & COLL_WRITES))
 		coll_fail(call, "BITFIELD_RO only supports the GET subcommand");
-	if (call->failed || !open_string(call, 0, &old) ||
+	if (call->failed || !coll_open_string(call, 0, &old) ||
 	    (s->done == 0 && writes && !copy_string(call, old, s->end)))
 		return;
 	if (s->done == 0)
@@ -369,7 +349,7 @@ void coll_bitfield(struct coll_call *call)
 			write_field(call, &p->stored, &s->field);
 	}
 	if (coll_may_reply(call) && writes && !slice_equal(buf_slice(&p->stored), old))
-		store_string(call, COLL_CHANGED);
+		coll_store_string(call, COLL_CHANGED);
 }
 
 void coll_bitfield_ro(struct coll_call *call) { coll_bitfield(call); }

@@ -136,12 +136,12 @@ static void delete_consumer(struct coll_call *call)
 
 void coll_xgroup(struct coll_call *call)
 {
-	static const struct stream_subcommand subcommands[] = {
+	static const struct coll_subcommand subcommands[] = {
 		{"create", -5, "CREATE key group id|$ [MKSTREAM] [ENTRIESREAD count]", create},
 		{"setid", -5, "SETID key group id|$ [ENTRIESREAD count]", set_id},
 		{"destroy", 4, "DESTROY key group", destroy},
 		{"createconsumer", 5, "CREATECONSUMER key group consumer", create_consumer},
 		{"delconsumer", 5, "DELCONSUMER key group consumer", delete_consumer},
 		{0}};
-	stream_dispatch(call, "XGROUP", subcommands);
+	coll_dispatch(call, "XGROUP", subcommands);
 }

@@ -10,9 +10,6 @@
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
 enum { SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
 
-/* Valkey's default limits for its compact encodings, which a scan returns whole. */
-enum { COMPACT_ITEMS_MAX = 512, COMPACT_MEMBERS_MAX = 128, COMPACT_STRING_SIZE_MAX = 64 };
-
 struct draw {
 	struct rng rng;
 	uint32_t removed; /* by SPOP */
@@ -158,20 +155,19 @@ struct scan_options {
 /** Reads the option at the argument *AT, and steps over it. */
 static bool parse_scan_option(struct coll_call *call, enum value_type type, uint32_t *at, struct scan_options *o)
 {
-	uint32_t name = (*at)++;
-	if (coll_arg_is(call, name, "novalues")) {
+	if (coll_take_option(call, at, "novalues", 0)) {
 		o->only_members = true;
 		return type == VALUE_HASH || coll_fail(call, "NOVALUES option can only be used in HSCAN");
 	}
-	if (coll_arg_is(call, name, "noscores")) {
+	if (coll_take_option(call, at, "noscores", 0)) {
 		o->only_members = true;
 		return type == VALUE_ZSET || coll_fail(call, "NOSCORES option can only be used in ZSCAN");
 	}
-	if (*at < call->argc && coll_arg_is(call, name, "match")) {
+	if (coll_take_option(call, at, "match", 1)) {
 		o->pattern = call->argv[(*at)++];
 		return true;
 	}
-	if (*at < call->argc && coll_arg_is(call, name, "count"))
+	if (coll_take_option(call, at, "count", 1))
 		return coll_integer(call, (*at)++, &o->count) && (o->count > 0 || coll_fail(call, REASON_SYNTAX));
 	return coll_fail(call, REASON_SYNTAX);
 }
@@ -238,18 +234,6 @@ static bool scan_end(struct coll_view *view, struct scan_state *state, uint64_t 
 	return true;
 }
 
-static bool is_compact(struct coll_view *view)
-{
-	bool is_small = view->count <= (view->type == VALUE_HASH ? COMPACT_ITEMS_MAX : COMPACT_MEMBERS_MAX);
-	bool has_only_integers = view->type == VALUE_SET && view->count <= COMPACT_ITEMS_MAX;
-	for (uint32_t i = 0; (is_small || has_only_integers) && i < view->count; i++) {
-		const struct coll_item item = coll_tree_at(view->trees, i);
-		is_small &= MAX(item.member.size, item.value.size) <= COMPACT_STRING_SIZE_MAX;
-		has_only_integers = has_only_integers && decimal_parse(item.member, &(int64_t){0});
-	}
-	return is_small || has_only_integers;
-}
-
 /** A compact plain value comes whole, whatever the cursor is, as in Redis. */
 static void scan(struct coll_call *call, enum value_type type)
 {
@@ -263,7 +247,7 @@ static void scan(struct coll_call *call, enum value_type type)
 		return;
 	struct coll_tree *tree = view->paged ? coll_view_members(view) : view->trees;
 	struct coll_span span = view->paged ? scan_span(tree, o.count, &cursor) : coll_view_all(view);
-	bool sifts = !view->paged && !is_compact(view);
+	bool sifts = !view->paged && coll_view_compactness(view) == COMPACT_NOT;
 	struct scan_state *state = coll_state(call, sizeof *state + (sifts ? SCAN_BINS * sizeof *state->bins : 0));
 	uint64_t from = cursor;
 	if (sifts && !scan_end(view, state, from, o.count, &cursor))

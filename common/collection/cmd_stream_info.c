@@ -362,10 +362,10 @@ static void info_stream(struct coll_call *call)
 
 void coll_xinfo(struct coll_call *call)
 {
-	static const struct stream_subcommand subcommands[] = {
+	static const struct coll_subcommand subcommands[] = {
 		{"stream", -3, "STREAM key [FULL [COUNT count]]", info_stream},
 		{"groups", 3, "GROUPS key", info_groups},
 		{"consumers", 4, "CONSUMERS key group", info_consumers},
 		{0}};
-	stream_dispatch(call, "XINFO", subcommands);
+	coll_dispatch(call, "XINFO", subcommands);
 }

@@ -3,23 +3,27 @@
 
 #include "collection/call.h"
 
-enum { NAME_SIZE_MAX = sizeof "zremrangebyscore" };
+enum { NAME_SIZE_MAX = sizeof "georadiusbymemberinto" };
 
 #define COLL_COMMAND_ROW(name, arity, keys, flags) {#name, coll_##name, arity, keys, flags},
 const struct coll_command coll_commands[] = {COLL_COMMANDS(COLL_COMMAND_ROW)};
 static const struct coll_command own_commands[] = {COLL_OWN_COMMANDS(COLL_COMMAND_ROW)};
 const size_t coll_command_count = ARRAY_SIZE(coll_commands);
 
-static void flatten(struct coll_call *call)
+/** Stores the items of the last key in the first. */
+static void store_items(struct coll_call *call)
 {
+	uint32_t source = call->progress->key_count - 1;
+	const struct coll_key *key = &call->keys[source];
 	struct coll_view *view;
-	if (!call->keys->exists || call->keys->type == VALUE_STRING)
+	if (!key->exists || key->type == VALUE_STRING)
 		coll_fail_type(call);
-	else if (coll_open(call, 0, call->keys->type, &view))
+	else if (coll_open(call, source, key->type, &view))
 		coll_store_span(call, view, coll_view_all(view));
 }
 
-const struct coll_command coll_flatten = {"flatten", flatten, 2, COLL_ONE, COLL_WRITES | COLL_STORES};
+const struct coll_command coll_flatten = {"flatten", store_items, 2, COLL_ONE, COLL_WRITES | COLL_STORES};
+const struct coll_command coll_duplicate = {"duplicate", store_items, 3, COLL_TWO, COLL_WRITES | COLL_STORES};
 
 static int compare_name(const void *name, const void *command)
 {
@@ -39,6 +43,18 @@ const struct coll_command *coll_command_find(struct slice name)
 		bsearch(lower, coll_commands, coll_command_count, sizeof *coll_commands, compare_name);
 	return found ? found
 		     : bsearch(lower, own_commands, ARRAY_SIZE(own_commands), sizeof *own_commands, compare_name);
+}
+
+const struct coll_command *coll_command_narrow(const struct coll_command *command, uint32_t argc)
+{
+	if (!(command->flags & COLL_NARROWS) || argc != 2)
+		return command;
+
+	char name[NAME_SIZE_MAX];
+	snprintf(name, sizeof name, "%sone", command->name);
+	const struct coll_command *narrow = coll_command_find(slice_str(name));
+	KV_ASSERT(narrow && narrow->keys == COLL_ONE);
+	return narrow;
 }
 
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Valkey's commands on hashes, sets, sorted sets, lists, streams and bitmaps, as pure functions.
+ * Valkey's commands on hashes, sets, sorted sets, lists, streams, bitmaps, HyperLogLogs and places, as pure functions.
  *
  * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
  * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
@@ -38,6 +38,8 @@ enum coll_flag {
 	COLL_INCREMENTS = 1 << 14,    /* it adds to the number in a field */
 	COLL_NAMES_FIELDS = 1 << 15,  /* it stores or removes the fields that it names, whatever it finds */
 	COLL_NAMES_MEMBERS = 1 << 16, /* the same with members of a set */
+	COLL_LEVEL_13 = 1 << 17,      /* a write that the nodes of a lower feature level do not know */
+	COLL_NARROWS = 1 << 18,       /* see coll_command_narrow */
 	COLL_CONSUMES = COLL_STREAM | COLL_GROUPS | COLL_NAMES_KEY,
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
@@ -52,6 +54,14 @@ enum coll_flag {
 	X(bitfield_ro,      -2, COLL_ONE,     COLL_READS) \
 	X(bitop,            -4, COLL_ALL,     COLL_WRITES | COLL_BITMAP | COLL_STORES | COLL_SUBCOMMAND) \
 	X(bitpos,           -3, COLL_ONE,     COLL_READS) \
+	X(geoadd,           -5, COLL_ONE,     COLL_WRITES | COLL_LEVEL_13) \
+	X(geodist,          -4, COLL_ONE,     COLL_READS) \
+	X(geohash,          -2, COLL_ONE,     COLL_READS) \
+	X(geopos,           -2, COLL_ONE,     COLL_READS) \
+	X(georadius_ro,     -6, COLL_ONE,     COLL_READS) \
+	X(georadiusbymember_ro, -5, COLL_ONE, COLL_READS) \
+	X(geosearch,        -7, COLL_ONE,     COLL_READS) \
+	X(geosearchstore,   -8, COLL_TWO,     COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
 	X(getbit,            3, COLL_ONE,     COLL_READS) \
 	X(hdel,             -3, COLL_ONE,     COLL_REMOVES | COLL_NAMES_FIELDS) \
 	X(hexists,           3, COLL_ONE,     COLL_READS) \
@@ -82,6 +92,10 @@ enum coll_flag {
 	X(lrem,              4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
 	X(lset,              4, COLL_ONE,     COLL_WRITES) \
 	X(ltrim,             4, COLL_ONE,     COLL_REMOVES) \
+	X(object,           -2, COLL_ONE,     COLL_READS | COLL_SUBCOMMAND | COLL_NAMES_KEY) \
+	X(pfadd,            -2, COLL_ONE,     COLL_WRITES | COLL_BITMAP | COLL_LEVEL_13) \
+	X(pfcount,          -2, COLL_ALL,     COLL_READS | COLL_NARROWS) \
+	X(pfmerge,          -2, COLL_ALL,     COLL_WRITES | COLL_BITMAP | COLL_STORES | COLL_LEVEL_13) \
 	X(rpop,             -2, COLL_ONE,     COLL_POPS) \
 	X(rpoplpush,         3, COLL_TWO,     COLL_WRITES | COLL_RETURNS) \
 	X(rpush,            -3, COLL_ONE,     COLL_WRITES) \
@@ -153,8 +167,14 @@ enum coll_flag {
 /**
  * Not of Redis: the forms in which XREAD and XREADGROUP run (stream.h), and "xload KEY MEMBER VALUE..." and "xunload KEY MEMBER...",
  * with which tools add and remove the stored items of a stream.
+ * SORT runs as sortwith or sortinto (sort.h), and GEORADIUS with STORE as georadiusinto, which has that key before its other arguments.
  */
 #define COLL_OWN_COMMANDS(X) \
+	X(georadiusbymemberinto, -6, COLL_TWO, COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
+	X(georadiusinto,    -7, COLL_TWO,     COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
+	X(pfcountone,        2, COLL_ONE,     COLL_READS) \
+	X(sortinto,         -5, COLL_INTO,    COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
+	X(sortwith,         -4, COLL_COUNTED, COLL_READS) \
 	X(xdeliver,         -8, COLL_COUNTED, COLL_WRITES | COLL_CONSUMES | COLL_RETURNS) \
 	X(xdeliverone,       8, COLL_ONE,     COLL_WRITES | COLL_CONSUMES | COLL_RETURNS | COLL_SUBCOMMAND) \
 	X(xfollow,          -6, COLL_COUNTED, COLL_READS) \
@@ -178,6 +198,9 @@ extern const size_t coll_command_count;
 
 /** Not in that table: replaces its one key by the plain value with the same items, or fails beyond `size_max`. Reads no argument. */
 extern const struct coll_command coll_flatten;
+
+/** Likewise, but it replaces its first key by the items of its second. */
+extern const struct coll_command coll_duplicate;
 
 enum coll_change {
 	COLL_UNCHANGED,
@@ -226,6 +249,12 @@ struct coll_call {
 
 /** Ignores case. NULL if there is no such command. */
 const struct coll_command *coll_command_find(struct slice name);
+
+/**
+ * The form in which COMMAND runs with ARGC arguments. A command with COLL_NARROWS usually gets one key, and then runs as the own command
+ * with "one" after its name, which needs no transaction.
+ */
+const struct coll_command *coll_command_narrow(const struct coll_command *command, uint32_t argc);
 
 static inline bool coll_arity_allows(const struct coll_command *command, uint32_t argc)
 {

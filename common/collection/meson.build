@@ -6,9 +6,13 @@ collection_sources = files(
   'cmd_bitmap.c',
   'cmd_combine.c',
   'cmd_deliver.c',
+  'cmd_geo.c',
+  'cmd_geo_search.c',
   'cmd_group.c',
   'cmd_hash.c',
+  'cmd_hyperloglog.c',
   'cmd_list.c',
+  'cmd_object.c',
   'cmd_pick.c',
   'cmd_set.c',
   'cmd_stream.c',
@@ -20,6 +24,9 @@ collection_sources = files(
   'edit.c',
   'encoding.c',
   'flush.c',
+  'geo.c',
+  'geo_call.c',
+  'hyperloglog.c',
   'json.c',
   'node.c',
   'operand.c',
@@ -32,6 +39,7 @@ collection_sources = files(
   'run.c',
   'salvage.c',
   'sieve.c',
+  'sort.c',
   'stream.c',
   'stream_call.c',
   'stream_check.c',
@@ -42,4 +50,4 @@ collection_sources = files(
   'walk.c',
 )
 collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: resp_dep, pic: true)
-collection_dep = declare_dependency(link_with: collection_lib, dependencies: resp_dep)
+collection_dep = declare_dependency(link_with: collection_lib, dependencies: [resp_dep, math_dep])

@@ -51,6 +51,13 @@ struct coll_tuple *coll_sort_add(struct coll_sort *sort, struct coll_item *item)
 	return &sort->tuples[sort->count++];
 }
 
+void coll_sort_keep(struct coll_sort *sort, uint32_t count)
+{
+	KV_ASSERT(count <= sort->count);
+	free(sort->spare);
+	*sort = (struct coll_sort){.count = count, .tuples = sort->tuples, .capacity = count};
+}
+
 static bool tuple_before(const struct coll_tuple *a, const struct coll_tuple *b, struct coll_effort *effort)
 {
 	if (a->prefix != b->prefix)

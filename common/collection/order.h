@@ -46,8 +46,11 @@ struct coll_sort {
 void coll_sort_release(struct coll_sort *sort);
 struct coll_tuple *coll_sort_add(struct coll_sort *sort, struct coll_item *item);
 
-/** False if it has paused. With ORDER_NONE the caller has set distinct prefixes, and there need be no items. */
+/** False if it has paused. With ORDER_NONE the caller has set the prefixes; if they are distinct, there need be no items. */
 MUST_USE bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struct coll_effort *effort);
+
+/** Drops all tuples but the first COUNT. Those can then be sorted anew. */
+void coll_sort_keep(struct coll_sort *sort, uint32_t count);
 
 /** Sorts, and writes the items like a plain value to OUT, which is empty at first. False if it has paused. */
 MUST_USE bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_order order,

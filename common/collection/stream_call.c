@@ -84,25 +84,6 @@ bool stream_parse_bound(struct coll_call *call, uint32_t at, bool is_end, struct
 	return true;
 }
 
-void stream_dispatch(struct coll_call *call, const char *command, const struct stream_subcommand *subcommands)
-{
-	const struct stream_subcommand *sub = subcommands;
-	while (sub->name && !coll_arg_is(call, 1, sub->name))
-		sub++;
-	if (!sub->name && !coll_arg_is(call, 1, "help")) {
-		coll_fail(call, "unknown subcommand '%.*s'. Try %s HELP.", RESP_QUOTE(call->argv[1]), command);
-	} else if (!coll_arity_allows(&(struct coll_command){.arity = sub->name ? sub->arity : 2}, call->argc)) {
-		coll_fail(call, "wrong number of arguments for '%s|%s' command", call->command->name,
-			  sub->name ? sub->name : "help");
-	} else if (sub->name) {
-		sub->run(call);
-	} else {
-		resp_reply_array(call->out, (size_t)(sub - subcommands));
-		for (sub = subcommands; sub->name; sub++)
-			buf_printf(call->out, "+%s %s\r\n", command, sub->usage);
-	}
-}
-
 void stream_fail_subcommand(struct coll_call *call, const char *command)
 {
 	coll_fail(call, "unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",

@@ -48,15 +48,6 @@ bool stream_parse_id(struct coll_call *call, struct slice text, uint64_t seq, st
 /** Reads argument AT as the first or the last ID of a range: "-", "+", an ID, or "(" and an ID that is left out. */
 MUST_USE bool stream_parse_bound(struct coll_call *call, uint32_t at, bool is_end, struct stream_id *ret);
 
-struct stream_subcommand {
-	const char *name; /* NULL ends a list */
-	int arity;
-	const char *usage;
-	void (*run)(struct coll_call *call);
-};
-
-/** Runs the subcommand in the first argument, or HELP. COMMAND is the name in capitals. */
-void stream_dispatch(struct coll_call *call, const char *command, const struct stream_subcommand *subcommands);
 void stream_fail_subcommand(struct coll_call *call, const char *command);
 
 /* ---- lookups by position, which do not see the changes of the command ---- */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/view.h"
 
+#include "base/decimal.h"
+
 enum {
 	PASSES_MAX = 16, /* linear searches that cost about as much as building an index */
 	UNINDEXED_ITEMS_MAX = 32,
@@ -159,6 +161,24 @@ bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *posit
 		}
 	}
 	return false;
+}
+
+enum coll_compactness coll_view_compactness(struct coll_view *view)
+{
+	enum { FIELDS_MAX = 512, INTEGERS_MAX = 512, MEMBERS_MAX = 128, STRING_SIZE_MAX = 64 };
+	if (view->paged)
+		return COMPACT_NOT;
+
+	bool is_small = view->count <= (view->type == VALUE_HASH ? FIELDS_MAX : MEMBERS_MAX);
+	bool has_only_integers = view->type == VALUE_SET && view->count <= INTEGERS_MAX;
+	for (uint32_t i = 0; (is_small || has_only_integers) && i < view->count; i++) {
+		const struct coll_item item = coll_tree_at(view->trees, i);
+		is_small &= MAX(item.member.size, item.value.size) <= STRING_SIZE_MAX;
+		has_only_integers = has_only_integers && decimal_parse(item.member, &(int64_t){0});
+	}
+	if (has_only_integers)
+		return COMPACT_INTEGERS;
+	return is_small ? COMPACT_SMALL : COMPACT_NOT;
 }
 
 struct coll_span coll_view_end(const struct coll_view *view, bool last, int64_t count)

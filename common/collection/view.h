@@ -61,6 +61,11 @@ static inline struct coll_tree *coll_view_members(struct coll_view *view)
 MUST_USE bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *position,
 			     struct coll_item *ret);
 
+enum coll_compactness { COMPACT_NOT, COMPACT_INTEGERS, COMPACT_SMALL };
+
+/** Why Valkey, with its default limits, would give this hash, set or sorted set a compact encoding. With pages it never counts as compact. */
+enum coll_compactness coll_view_compactness(struct coll_view *view);
+
 static inline struct coll_span coll_view_all(const struct coll_view *view)
 {
 	return (struct coll_span){0, view->count};

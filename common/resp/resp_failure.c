@@ -4,8 +4,14 @@
 #include "resp/resp_reply.h"
 
 static const char *const codes[] = {
-	[FAILURE_INVALID] = "ERR",     [FAILURE_WRONG_TYPE] = "WRONGTYPE", [FAILURE_TOO_LARGE] = "TOOLARGE",
-	[FAILURE_CORRUPT] = "CORRUPT", [FAILURE_NO_GROUP] = "NOGROUP",     [FAILURE_GROUP_EXISTS] = "BUSYGROUP",
+	[FAILURE_INVALID] = "ERR",
+	[FAILURE_WRONG_TYPE] = "WRONGTYPE",
+	[FAILURE_TOO_LARGE] = "TOOLARGE",
+	[FAILURE_CORRUPT] = "CORRUPT",
+	[FAILURE_NO_GROUP] = "NOGROUP",
+	[FAILURE_GROUP_EXISTS] = "BUSYGROUP",
+	[FAILURE_DAMAGED_STRING] = "INVALIDOBJ",
+	[FAILURE_UNSUPPORTED] = "UNSUPPORTED",
 };
 
 void resp_failure_encode(struct buf *out, enum failure_kind kind, const char *reason)

@@ -18,6 +18,8 @@ enum failure_kind {
 	FAILURE_CORRUPT,
 	FAILURE_NO_GROUP,
 	FAILURE_GROUP_EXISTS,
+	FAILURE_DAMAGED_STRING, /* a HyperLogLog, which any client can write as a string */
+	FAILURE_UNSUPPORTED,
 };
 
 #define REASON_SYNTAX  "syntax error"

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/core.h"
 
+#include "base/feature.h"
 #include "base/mutant.h"
+#include "collection/command.h"
 #include "collection/flush.h"
 #include "collection/page_key.h"
 #include "proto/keyhash.h"
@@ -295,6 +297,12 @@ bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_t
 bool core_root_is_full(const struct node_core *core, size_t size)
 {
 	return size > MIN(FLUSH_FULL_PAGES * core_page_size(core), core->config.value_size_max / 2);
+}
+
+bool core_knows_command(const struct node_core *core, uint32_t flags)
+{
+	/* Without a map the request fails anyway, as one that may be sent again. */
+	return !(flags & COLL_LEVEL_13) || !core->map || core->map->desc.feature_level >= FEATURE_NEW_COMMANDS;
 }
 
 bool core_awaits_flush(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value)

@@ -241,6 +241,12 @@ bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_t
 /** True if writers wait for the flush of a value of SIZE. */
 bool core_root_is_full(const struct node_core *core, size_t size);
 
+#define COMMAND_LEVEL_TEXT                                                                                         \
+	"this command needs feature level 13; upgrade all nodes, and then run kvctl upgrade finalize"
+
+/** False if some node may not know the command on a collection that has FLAGS (collection/command.h). */
+bool core_knows_command(const struct node_core *core, uint32_t flags);
+
 /** True if a flush will make room in VALUE, so that a command which is too large for it should be tried again. */
 bool core_awaits_flush(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value);
 

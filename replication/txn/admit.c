@@ -69,6 +69,8 @@ static enum kv_status check_command(const struct node_core *core, const struct m
 	const char *flaw = txn_writes(txn) ? txn_command_flaw(txn) : "the core runs only commands that write";
 	if (flaw)
 		return error_set(err, KV_INVALID, "%s", flaw);
+	if (!core_knows_command(core, coll_operand_flags(txn->steps[0].value)))
+		return error_set(err, KV_UNSUPPORTED, COMMAND_LEVEL_TEXT);
 	return check_bucket(core, txn->steps[0].bucket, /* writes= */ true, err);
 }
 
@@ -81,6 +83,10 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 		const char *flaw = write_update_flaw(&update);
 		if (flaw)
 			return error_set(err, KV_INVALID, "%s", flaw);
+
+		const struct slice command = slice_of(s->value.data, s->value.size - s->update.match_size);
+		if (s->update.action == UPDATE_COLLECTION && !core_knows_command(core, coll_operand_flags(command)))
+			return error_set(err, KV_UNSUPPORTED, COMMAND_LEVEL_TEXT);
 	}
 	if (!core_value_fits(core, s->bucket, s->type,
 			     slice_of(s->value.data, s->value.size - s->update.match_size)) &&

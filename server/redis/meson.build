@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 resp_syntax_sources += files(
+  'syntax/resp_classes.c',
   'syntax/resp_parse.c',
 )
 resp_engine_sources += files(
@@ -29,11 +30,14 @@ server_sources += files(
   'commands/cmd_client_list.c',
   'commands/cmd_collection.c',
   'commands/cmd_connection.c',
+  'commands/cmd_copy.c',
+  'commands/cmd_georadius.c',
   'commands/cmd_info.c',
   'commands/cmd_level.c',
   'commands/cmd_login.c',
   'commands/cmd_multi.c',
   'commands/cmd_publish.c',
+  'commands/cmd_randomkey.c',
   'commands/cmd_read.c',
   'commands/cmd_rename.c',
   'commands/cmd_scan.c',
@@ -42,10 +46,12 @@ server_sources += files(
   'commands/cmd_server.c',
   'commands/cmd_set.c',
   'commands/cmd_slowlog.c',
+  'commands/cmd_sort.c',
   'commands/cmd_stream.c',
   'commands/cmd_subscribe.c',
   'commands/cmd_walk.c',
   'commands/resp_commands.c',
+  'commands/resp_substeps.c',
   'commands/resp_survey.c',
   'commands/resp_update.c',
   'program/resp_asked.c',

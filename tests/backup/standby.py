@@ -24,7 +24,9 @@ FILLS = {2: 'SET {} 1', 3: 'RPUSH {} 1 2', 4: 'SADD {} 1 2', 5: 'ZADD {} 1 1 2 2
          7: 'XADD {0} 1 f 1;XADD {0} 2 f 1;XGROUP CREATE {0} 1 1;XCLAIM {0} 1 c 0 1 FORCE'}
 FORMS = {**ARGUMENTS, 'lmpop': ['1 k LEFT', '2 none k LEFT'], 'zmpop': ['1 k MIN', '2 none k MIN'],
          'linsert': ['k BEFORE 1 x'], 'getex': ['k EX 100'], 'eval': ["return(redis.call('del','k')) 0"],
-         'evalsha': [], 'copy': ['k new'], 'renamenx': ['k new']}
+         'evalsha': [], 'copy': ['k new'], 'renamenx': ['k new'], 'msetex': ['2 k 1 l 2'], 'move': ['k 9'],
+         'pfmerge': ['new'], 'sort': ['k STORE l'], 'georadius': ['k 1 1 1 m STORE l'],
+         'georadiusbymember': ['k 1 1 m STORE l'], 'geosearchstore': ['l k FROMMEMBER 1 BYRADIUS 1 m']}
 
 
 def follow(standby, source, *login):

@@ -175,9 +175,9 @@ def a_dry_run_names_what_kvd_would_refuse(c, *_):
         equal(c.json('load', url, '--dry-run')['refused'], [])
         contains(refused(c, url, 'key', '--bucket', '99').pop(), 'strong writes')
         source.pipeline([['SETRANGE', 'large', 2**23, 'x'], ['SETRANGE', 'huge', 2**24, 'x'], ['SET', '', 1],
-                         ['SET', 'k' * 4097, 1], ['SADD', 'item', b'x' * 2**23], ['PFADD', 'visitors', 1],
+                         ['SET', 'k' * 4097, 1], ['SADD', 'item', b'x' * 2**23], ['LCS', 'fine', 'fine'],
                          ['XGROUP', 'CREATE', 'stream', 'group', 0, 'MKSTREAM']])
-        equal(refused(c, url, 'command'), {'pfadd'})
+        equal(refused(c, url, 'command'), {'lcs'})
         equal({what.split(': ')[1] for what in refused(c, url, 'key')}, {'large', 'huge', '""', 'k' * 64, 'item'})
         equal(refused(c, url, 'type'), set())
         equal(c.json('scan', '--bucket', '10'), [])

@@ -11,6 +11,7 @@ fuzz_targets = [
   {'name': 'read_many', 'sources': [], 'deps': [replication_dep]},
   {'name': 'catalog', 'sources': [], 'deps': [replication_dep]},
   {'name': 'collection', 'sources': [], 'deps': [collection_dep]},
+  {'name': 'hyperloglog', 'sources': [], 'deps': [collection_dep]},
   {'name': 'pages', 'sources': files('../support/paged.c'), 'deps': [collection_dep]},
   {'name': 'cursor', 'sources': [], 'deps': [replication_dep]},
   {'name': 'session', 'sources': [], 'deps': [proto_dep]},

@@ -12,7 +12,7 @@ from helpers.wire import pack
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'kv.order',
            'quit', 'reset', 'multi', 'exec', 'discard', 'role', 'sentinel',
            'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
-           'time', 'wait', 'client', 'info', 'config', 'command', 'script', 'slowlog'}
+           'time', 'wait', 'waitaof', 'client', 'info', 'config', 'command', 'script', 'slowlog'}
 # Channels count as keys of database 0, whichever is selected.
 CHANNELS = {'publish', 'spublish', 'ssubscribe', 'pubsub'}
 # Where a key followed by numbers is not valid. Several forms take several paths.
@@ -31,6 +31,9 @@ ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 
              'xread': ['STREAMS k 0', 'BLOCK 1 STREAMS k l 0 0'],
              'xreadgroup': ['GROUP 1 c STREAMS k >', 'GROUP 1 c BLOCK 1 STREAMS k l > >'],
              'xgroup': ['CREATE k new 0 MKSTREAM'], 'xinfo': ['STREAM k'],
+             'msetex': ['1 k 1', '2 k 1 l 2 NX'], 'copy': ['k l', 'k l REPLACE'], 'move': ['k 9'],
+             'randomkey': [''], 'sort': ['k', 'k BY l* STORE l'], 'object': ['ENCODING k'],
+             'georadius': ['k 1 1 1 m', 'k 1 1 1 m STORE l'], 'geosearch': ['k FROMLONLAT 1 1 BYRADIUS 1 m'],
              'bitop': ['OR k l'], 'bitfield': ['k INCRBY u8 0 1'],
              'lmove': ['k l LEFT LEFT'], 'lmpop': ['1 k LEFT'], 'zmpop': ['1 k MIN'],
              **dict.fromkeys(('sintercard', 'zdiff', 'zinter', 'zintercard', 'zunion'), ['2 k l']),

@@ -4,6 +4,7 @@
 import random
 
 from helpers.random_collections import ALL_KEYS, Collections, comparable
+from helpers.random_derived import DERIVED_KEYS, Derived, comparable_places
 
 DAY = 86400
 FAR = 4_000_000_000  # an absolute time, in seconds
@@ -13,7 +14,8 @@ NOT_INTEGERS = ['', ' 1', '1 ', '+1', '01', '-0', '1.0', 'x', 2**63, -2**63 - 1]
 FLOATS = ['0.1', '-1.5', '3e3', '1e-17', '5.0', '.5', '0x10', 'inf', '-inf', 'nan', '1e5000', '1e4932']
 PATTERNS = ['*', 'a*', '?', '*b', '[a-b]*', '[^a]*', '{t}?', 'a\\*', '\\[x\\]', '*\x00*', 'a', '', '[',
             '[b-a]', '**?*']
-NOT_QUEUED = 'DBSIZE', 'KEYS', 'SCAN', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', 'EXEC', 'WAIT', 'CLIENT'
+NOT_QUEUED = ('DBSIZE', 'KEYS', 'SCAN', 'RANDOMKEY', 'WAITAOF', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', 'EXEC',
+              'WAIT', 'CLIENT')
 
 
 class Commands:
@@ -56,6 +58,11 @@ class Commands:
         flags = self.random.choices(['NX', 'XX', 'GT', 'lt', 'what'], [3, 3, 3, 3, 1], k=self.pick([0, 0, 1, 1, 2]))
         return [name, self.key(), self.time(unit), *flags]
 
+    def set_several(self):
+        pairs = [word for key in self.keys() for word in (key, self.value())]
+        count = self.pick([len(pairs) // 2] * 9 + [0, 'x', 9])
+        return ['MSETEX', count, *pairs, *self.options('NX', 'XX', 'KEEPTTL', 'GET')]
+
     def rare(self):
         return self.pick([
             ['DBSIZE'], ['KEYS', self.pick(PATTERNS)], ['KEYS', self.pick(PATTERNS)], ['PING'], ['ping', 'x'],
@@ -65,7 +72,9 @@ class Commands:
             ['CLIENT', 'SETNAME'], ['CLIENT', 'SETNAME', self.pick(['me', 'a b', ''])],
             ['HELLO', self.pick([1, 4, 'x'])], ['HELLO', 2, 'AUTH'],
             ['AUTH', 'secret'], ['AUTH', 'nobody', 'secret'], ['AUTH', 'default', 'x'], ['AUTH', 1, 2, 3], ['EXEC'],
-            ['WAIT', 'x', 0], ['WAIT', 0, -1], ['WAIT', 0, 'x'], ['SELECT', -1], ['CONFIG', 'GET', 'databases']])
+            ['WAIT', 'x', 0], ['WAIT', 0, -1], ['WAIT', 0, 'x'], ['WAITAOF', 2, 0, 0], ['WAITAOF', 0, -1, 0],
+            ['WAITAOF', 0, 0, -1], ['CONFIG', 'SET', 'notify-keyspace-events', 'K?'], ['SELECT', -1],
+            ['CONFIG', 'GET', 'databases']])
 
     def valid(self):
         key, small = self.key(), [0, 1, 2, 5, 30, -1, -2, -30]
@@ -86,7 +95,10 @@ class Commands:
             lambda: ['SETRANGE', key, self.integer(small + [2**29]), self.pick(['', 'xy', '1'])],
             lambda: [self.pick(['MGET', 'MGET', 'EXISTS', 'TOUCH', 'DEL', 'UNLINK']), *self.keys()],
             lambda: ['MSET', *[word for key in self.keys() for word in (key, self.value())]],
-            self.expire, self.expire, self.rare])()
+            lambda: ['SUBSTR', key, self.integer(small), self.integer(small)],
+            lambda: ['COPY', key, self.key(), *self.pick([[], ['replace'], ['DB', self.pick([0, 3, -1, 'x'])]])],
+            lambda: ['MOVE', key, self.pick([0, 3, -1, 'x'])],
+            self.set_several, self.expire, self.expire, self.rare])()
 
     def draw(self):
         command = self.valid()
@@ -132,6 +144,23 @@ class CollectionCommands(Commands):
         return self.draw() if pops_at_random else command
 
 
+class DerivedCommands(Commands):
+    """Draws commands on HyperLogLogs and places, and SORT."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.derived = Derived(self)
+
+    def key(self):
+        return self.pick(DERIVED_KEYS)
+
+    def valid(self):
+        return self.derived.draw()
+
+    def across_keys(self):
+        return self.derived.draw()
+
+
 def for_valkey(command):
     if command == ['DBSIZE']:  # that of Valkey includes expired keys until it happens to remove them
         return ['EVAL', "return #redis.call('keys', '*')", 0]
@@ -150,4 +179,6 @@ def agree(command, ours, theirs, drift_s):
         unit = 1000 if name[0] == 'P' else 1
         is_exact = name.endswith('TIME') and int(theirs[1:]) >= FAR * unit
         return abs(int(ours[1:]) - int(theirs[1:])) <= (0 if is_exact else drift_s * unit)
+    if name.startswith('GEO') or command[:2] == ['ZRANGE', 'found']:
+        return comparable_places(command, ours) == comparable_places(command, theirs)
     return comparable(command, ours) == comparable(command, theirs)

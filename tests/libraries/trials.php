@@ -57,9 +57,9 @@ $trials = [
         $redis = connect($url);
         expect($redis->multi()->set($key, 1)->incr($key)->exec(), [true, 2]);
         $refused = [
-            fn ($redis) => $redis->pfAdd($key . 'count', ['a']),
+            fn ($redis) => $redis->restore($key . 'copy', 0, 'a'),
             fn ($redis) => $redis->set(str_repeat('k', 5000), 1),
-            fn ($redis) => $redis->multi()->set($key, 3)->pfAdd($key . 'count', ['a'])->exec(),
+            fn ($redis) => $redis->multi()->set($key, 3)->restore($key . 'copy', 0, 'a')->exec(),
             fn ($redis) => $redis->select(99) && $redis->multi()->set($key, 3)->exec(), // it has no transactions
         ];
         $outcomes = function () use ($refused, $url) {

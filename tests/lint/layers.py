@@ -212,7 +212,7 @@ SYSTEM = set('''
 COMPUTING = set('''
     assert.h ctype.h errno.h inttypes.h limits.h stdalign.h stdarg.h stdatomic.h stdbool.h stddef.h stdint.h stdlib.h
     string.h strings.h'''.split())
-SYSTEM_ONLY = {'resp': COMPUTING, 'schema': COMPUTING, 'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
+SYSTEM_ONLY = {'resp': COMPUTING, 'schema': COMPUTING, 'collection': COMPUTING | {'math.h'}, 'proto': COMPUTING, 'replication': COMPUTING}
 
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',

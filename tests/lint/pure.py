@@ -16,6 +16,7 @@ LIBC = set('''
     memcpy memmove memset memcmp memchr memrchr memmem rawmemchr
     strlen strnlen strcmp strncmp strchr strrchr strspn strcspn strpbrk strstr
     malloc calloc realloc reallocarray free
+    sin cos sincos asin atan2 sqrt ldexp llround
     qsort bsearch snprintf vsnprintf abort
     __memcpy_chk __memmove_chk __memset_chk __snprintf_chk __vsnprintf_chk __stack_chk_fail __stack_chk_guard'''.split())
 

@@ -11,6 +11,7 @@ python_tests += {
   'redis_collections': {'args': [files('redis_collections.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
   'redis_costs': {'args': [files('redis_costs.py'), kvctl, kvd]},
   'redis_deletions': {'args': [files('redis_deletions.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
+  'redis_derived': {'args': [files('redis_derived.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
   'redis_diff': {'args': [files('redis_diff.py'), kvctl, kvd]},
   'redis_diff_scripts': {'args': [files('redis_diff_scripts.py'), kvctl, kvd]},
   'redis_gate': {'args': [files('redis_gate.py'), kvctl, kvd]},

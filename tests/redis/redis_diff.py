@@ -13,11 +13,12 @@ import sys
 import time
 
 from helpers.cluster import Cluster, equal, run_tests, wait_for
-from helpers.random_commands import FAR, CollectionCommands, Commands, agree, for_valkey
+from helpers.random_commands import FAR, CollectionCommands, Commands, DerivedCommands, agree, for_valkey
 from helpers.resp import Connection, addresses
 from helpers.valkey import valkey_server
 
 ROUNDS = 60
+KINDS = Commands, CollectionCommands, DerivedCommands
 # States of the key k, and commands that may leave it as it is. Each runs in each state. The key o is a set.
 # kvd also counts an LTRIM that removes nothing, and a SET with a time in the past, which Valkey 9 does not.
 STATES = ['DEL k', 'SET k 1', f'SET k 1 EXAT {FAR}', 'HSET k a 1', 'SADD k a', 'ZADD k 1 a', 'RPUSH k a',
@@ -33,7 +34,8 @@ IDLE_WRITES = f'''SET k 1, SET k 1 NX, SET k 1 XX GET, SET k 1 KEEPTTL, SETNX k 
     LPUSHX k a, LPOP k 0, LSET k 0 a, LREM k 0 b, LINSERT k BEFORE b a, LTRIM k 0 -2, LMOVE k k LEFT LEFT,
     LMPOP 1 k LEFT, XTRIM k MAXLEN 1, XDEL k 2, XADD k NOMKSTREAM 1 a 1, XADD k MAXLEN 0 2 a 1, RPUSH k b; RPOP k,
     SADD k b; SREM k b, HSET k b 1; DEL k, ZADD k 0 b; ZPOPMIN k, INCR k; DECR k, SET k 1 NX; GETDEL k,
-    INCR k; EXPIRE k 0, SETNX k 1; RENAME k o, SMOVE o k a; SMOVE k o a'''
+    INCR k; EXPIRE k 0, SETNX k 1; RENAME k o, SMOVE o k a; SMOVE k o a, PFADD k, PFMERGE k,
+    GEOADD k XX 1 1 b, COPY o k, COPY k o REPLACE, SORT none STORE k, SORT o ALPHA STORE k, MSETEX 2 k 1 o 1 NX'''
 
 
 def compare(seed, kind, nodes, references):
@@ -69,7 +71,7 @@ def compare(seed, kind, nodes, references):
             run((index + other) % len(nodes), batch)
 
 
-def random_commands_give_the_replies_of_valkey(cluster, seeds, kinds=(Commands, CollectionCommands)):
+def random_commands_give_the_replies_of_valkey(cluster, seeds, kinds=KINDS):
     with valkey_server(cluster) as path, contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(Connection(address)) for address in addresses(cluster)]
         references = [stack.enter_context(Connection(path)) for _ in nodes]
@@ -118,7 +120,7 @@ def so_they_do_with_a_page_for_every_few_items(_, seeds):
         with Connection(addresses(cluster)[0]) as r:
             r('SADD', 'paged', *range(100))
             wait_for('the set to get pages', lambda: r('SSCAN', 'paged', 0)[0] != b'0')
-        random_commands_give_the_replies_of_valkey(cluster, seeds, [CollectionCommands])
+        random_commands_give_the_replies_of_valkey(cluster, seeds, KINDS[1:])
 
 
 def main(kvctl, kvd, first='1', count='6'):

@@ -14,7 +14,7 @@ import sys
 import time
 
 from helpers.cluster import Cluster, equal, run_tests
-from helpers.random_commands import NOT_QUEUED, CollectionCommands, Commands, agree
+from helpers.random_commands import NOT_QUEUED, CollectionCommands, Commands, DerivedCommands, agree
 from helpers.resp import Connection, addresses
 from helpers.valkey import valkey_server
 
@@ -66,6 +66,8 @@ def compare(seed, kind, nodes, redis):
     for _ in range(ROUNDS):
         body, source, arguments = draw_script(commands)
         ending, form = commands.pick([''] * 7 + ['_RO']), commands.pick(['EVAL', 'EVAL', 'EVALSHA', 'MULTI'])
+        if any(command[0] == 'PFCOUNT' for command in body):
+            ending = ''  # Valkey counts it as a write
         batch = [['EVAL' + ending, source, *arguments]]
         if form == 'EVALSHA':
             sha = hashlib.sha1(source.encode()).hexdigest()
@@ -88,7 +90,7 @@ def random_scripts_give_the_replies_of_valkey(cluster, seeds):
     with valkey_server(cluster) as path, Connection(path) as redis, contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(Connection(address)) for address in addresses(cluster)]
         for seed in seeds:
-            for kind in Commands, CollectionCommands:
+            for kind in Commands, CollectionCommands, DerivedCommands:
                 compare(seed, kind, nodes, redis)
 
 

@@ -107,9 +107,9 @@ def the_policy_of_a_bucket_applies_to_open_connections(c):
 
 def what_is_not_supported_is_refused_and_changes_nothing(c):
     with connect(c) as r:
-        contains(r('SORT', 'no'), "-UNSUPPORTED unknown command 'SORT'")
+        contains(r('DUMP', 'no'), "-UNSUPPORTED unknown command 'DUMP'")
         contains(r('CLUSTER', 'INFO'), "-ERR unknown command 'CLUSTER'")
-        replies = r.pipeline([['MULTI'], ['PFADD', 'no', 'a'], ['EXEC'], ['MSET', 'no', 1, '', 2],
+        replies = r.pipeline([['MULTI'], ['RESTORE', 'no', 0, 'a'], ['EXEC'], ['MSET', 'no', 1, '', 2],
                               ['SET', 'no', b'x' * (2**23 + 1)], ['GET', 'no']])
         codes = [reply.split()[0] for reply in replies]
         equal(codes, ['+OK', '-UNSUPPORTED', '-EXECABORT', '-REFUSED', '-TOOLARGE', '$-1'])

@@ -20,6 +20,15 @@ static void set_replies(struct resp_call *call, struct slice mode)
 	}
 }
 
+/** These switches have no effect: kvd records no reads, and its limits on memory exempt no client. */
+static void check_switch(struct resp_call *call)
+{
+	if (resp_is(call->argv[2], "on") || resp_is(call->argv[2], "off"))
+		resp_reply_status(resp_out(call), "OK");
+	else
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+}
+
 void cmd_client(struct resp_call *call)
 {
 	static const struct resp_subcommand subcommands[] = {{"setname", 3, 3},
@@ -28,6 +37,9 @@ void cmd_client(struct resp_call *call)
 							     {"info", 2, 2},
 							     {"setinfo", 4, 4},
 							     {"reply", 3, 3},
+							     {"no-evict", 3, 3},
+							     {"no-touch", 3, 3},
+							     {"capa", 3, RESP_KEYLESS_ARGS_MAX},
 							     {"list", 2, RESP_KEYLESS_ARGS_MAX},
 							     {"kill", 3, RESP_KEYLESS_ARGS_MAX},
 							     {NULL, 0, 0}};
@@ -53,8 +65,11 @@ void cmd_client(struct resp_call *call)
 		resp_client_kill(call);
 	} else if (resp_is(sub, "reply")) {
 		set_replies(call, call->argv[2]);
+	} else if (resp_is(sub, "no-evict") || resp_is(sub, "no-touch")) {
+		check_switch(call);
 	} else {
-		resp_reply_status(resp_out(call), "OK"); /* SETINFO: nothing shows the name of a client's library */
+		/* SETINFO and CAPA: nothing shows the name of a client's library, and no client is redirected. */
+		resp_reply_status(resp_out(call), "OK");
 	}
 }
 

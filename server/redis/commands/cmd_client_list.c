@@ -14,6 +14,7 @@
 #include "server/redis/commands/resp_commands.h"
 #include "server/redis/session/resp_channel.h"
 #include "server/redis/session/resp_gate.h"
+#include "server/redis/syntax/resp_classes.h"
 #include "server/shard/client_sweep.h"
 
 #define TEXT(slice) (int)(slice).size, (const char *)(slice).data
@@ -233,7 +234,9 @@ void resp_client_serve(struct shard *s, node_id from, const struct msg *m)
 		buf_append(&words, &row.name, sizeof row.name);
 	const struct slice *argv = (const void *)words.data;
 	if (argc == 4 && resp_is(argv[0], "config")) {
-		resp_notify_configure(s->server, argv[3]);
+		uint32_t classes;
+		if (resp_classes_parse(argv[3], &classes))
+			resp_notify_configure(s->server, classes);
 		peer_send(&s->peers, from, &(struct msg){.opcode = m->opcode, .reply = true, .id = m->id});
 		return;
 	}

@@ -20,7 +20,7 @@ static const struct coll_command *command_of(const struct resp_call *call)
 {
 	size_t index = (size_t)(call->command - resp_commands) - (resp_command_count - coll_command_count);
 	KV_ASSERT(index < coll_command_count);
-	return &coll_commands[index];
+	return coll_command_narrow(&coll_commands[index], call->argc);
 }
 
 static struct coll_call pure_call(const struct resp_call *call)
@@ -126,12 +126,12 @@ static void use_several(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.compute = run_on_view};
 	static const struct txn_step reads = {.kind = STEP_READ};
-	static const struct txn_step changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 	const struct coll_command *command = command_of(call);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
 	for (uint32_t i = 0; i < count && !call->failed; i++) {
 		bool is_target = (command->flags & COLL_WRITES) && (i == 0 || !(command->flags & COLL_STORES));
-		resp_steps_add(call, call->argv[coll_key_position(command, i)], is_target ? changes : reads);
+		resp_steps_add(call, call->argv[coll_key_position(command, i)],
+			       is_target ? resp_step_changes : reads);
 	}
 	resp_steps_end(call, &plan);
 }
@@ -140,9 +140,11 @@ void cmd_collection(struct resp_call *call)
 {
 	static const struct resp_plan read = {.take = take_read, .command = give_command};
 	call->op.computes = call->command->flags & RESP_READ;
-	if (coll_key_count(command_of(call), call->argc, call->argv) == 0)
+	if (!core_knows_command(call->session->shared->engine.core, command_of(call)->flags))
+		resp_call_fail(call, RESP_UNSUPPORTED " " COMMAND_LEVEL_TEXT);
+	else if (coll_key_count(command_of(call), call->argc, call->argv) == 0)
 		run_on_value(call, &(struct msg_result){.status = KV_NOT_FOUND}); /* for its error or its help */
-	else if (call->command->key_step != 0)
+	else if (command_of(call)->keys != COLL_ONE)
 		use_several(call);
 	else if (call->command->flags & RESP_WRITE)
 		write_one(call);

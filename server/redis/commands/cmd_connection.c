@@ -58,21 +58,44 @@ void cmd_time(struct resp_call *call)
 	}
 }
 
-/* A write is on its replicas before it is acknowledged, so there is nothing to wait for. One of them is the primary. */
+/** A write is on the disks of its replicas before it is acknowledged, so there is nothing to wait for. One of them is the primary. */
+static int64_t count_replicas(const struct resp_session *s)
+{
+	return resp_level_least_copies(&s->pipeline.level, s->shard->node.core) - 1;
+}
+
+/** It is the last argument. */
+static bool check_timeout(struct resp_call *call)
+{
+	int64_t timeout_ms;
+	if (!decimal_parse(call->argv[call->argc - 1], &timeout_ms))
+		resp_call_fail(call, "ERR timeout is not an integer or out of range");
+	else if (timeout_ms < 0)
+		resp_call_fail(call, "ERR timeout is negative");
+	return !call->failed;
+}
+
 void cmd_wait(struct resp_call *call)
 {
-	const struct resp_session *s = call->session;
-	int64_t wanted, timeout_ms;
-	if (!resp_call_integer(call, 1, &wanted))
+	int64_t wanted;
+	if (resp_call_integer(call, 1, &wanted) && check_timeout(call))
+		resp_reply_integer(resp_out(call), count_replicas(call->session));
+}
+
+void cmd_waitaof(struct resp_call *call)
+{
+	int64_t wanted;
+	if (resp_call_integer(call, 1, &wanted) && wanted != 0 && wanted != 1)
+		resp_call_fail(call, "ERR value is out of range, value must between 0 and 1");
+	if (!decimal_parse(call->argv[2], &wanted) || wanted < 0)
+		resp_call_fail(call, "ERR value is out of range, must be positive");
+	if (!check_timeout(call))
 		return;
-	if (!decimal_parse(call->argv[2], &timeout_ms)) {
-		resp_call_fail(call, "ERR timeout is not an integer or out of range");
-	} else if (timeout_ms < 0) {
-		resp_call_fail(call, "ERR timeout is negative");
-	} else {
-		resp_reply_integer(resp_out(call),
-				   resp_level_least_copies(&s->pipeline.level, s->shard->node.core) - 1);
-	}
+
+	struct buf *out = resp_out(call);
+	resp_reply_array(out, 2);
+	resp_reply_integer(out, 1);
+	resp_reply_integer(out, count_replicas(call->session));
 }
 
 void cmd_order(struct resp_call *call)

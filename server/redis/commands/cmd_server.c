@@ -5,6 +5,7 @@
 #include "collection/command.h"
 #include "server/redis/commands/resp_commands.h"
 #include "server/redis/session/resp_channel.h"
+#include "server/redis/syntax/resp_classes.h"
 
 static bool is_asked(const struct resp_call *call, const char *name)
 {
@@ -32,12 +33,16 @@ static void set_notifications(struct resp_call *call)
 	static const struct resp_plan plan = {.finish = reply_ok};
 	struct resp_session *s = call->session;
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
-	if (call->argv[3].size > RESP_CHANNEL_SIZE_MAX) {
-		resp_call_fail(call, "ERR notify-keyspace-events takes a few letters, such as KEA");
+	uint32_t classes;
+	if (call->argv[3].size > RESP_CHANNEL_SIZE_MAX || !resp_classes_parse(call->argv[3], &classes)) {
+		resp_call_fail(call,
+			       "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - "
+			       "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
 		return;
 	}
-	if (resp_channel_allows_all(s)) {
-		resp_notify_configure(s->shard->server, call->argv[3]);
+	s->notify.own_classes = resp_channel_allows_all(s) ? 0 : classes;
+	if (!s->notify.own_classes) {
+		resp_notify_configure(s->shard->server, classes);
 		for (uint32_t i = 0; i < call->argc; i++)
 			topic_row_put(&words, call->argv[i], 0);
 		/* EXEC cannot wait for the other nodes. */
@@ -77,6 +82,8 @@ void cmd_config(struct resp_call *call)
 	snprintf(databases, sizeof databases, "%u", RESP_DATABASES);
 	snprintf(value_size, sizeof value_size, "%u", node_core_value_size_max(s->shard->node.core));
 	snprintf(clients, sizeof clients, "%" PRIu64, stats_get(&s->shard->server->connections_max));
+	char classes[RESP_CLASSES_TEXT_SIZE];
+	resp_classes_format(resp_notify_classes(s), classes);
 	const char *const settings[][2] = {
 		{"appendfsync", "always"},
 		{"appendonly", "yes"},
@@ -85,7 +92,7 @@ void cmd_config(struct resp_call *call)
 		{"maxclients", clients},
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
-		{"notify-keyspace-events", "g$xKE"},
+		{"notify-keyspace-events", classes},
 		{"proto-max-bulk-len", value_size},
 		{"save", ""},
 		{"slowlog-log-slower-than", slow},
@@ -105,6 +112,32 @@ void cmd_config(struct resp_call *call)
 	buf_append_slice(resp_out(call), buf_slice(&pairs));
 }
 
+/** The arguments that are always keys, as COMMAND gives them. A negative `last` counts from the end. */
+struct key_range {
+	int first, last, step;
+};
+
+static struct key_range keys_of(const struct resp_command *command)
+{
+	uint32_t flags = command->flags;
+	bool pops = (flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
+	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
+	int first = (int)resp_command_first_key(command);
+
+	/* Other arguments say where its keys are. */
+	bool is_container = (flags & RESP_SUBCOMMAND) && command->arity == -2;
+	bool is_counted =
+		pure ? pure->keys == COLL_COUNTED : flags & (RESP_BLOCKS | RESP_SCRIPT | RESP_COUNTS_KEYS);
+	if (!resp_command_has_keys(command) || is_container || is_counted)
+		return (struct key_range){0};
+
+	if (command->key_step == 0 || (flags & RESP_ONE_KEY_FIXED) || (pure && pure->keys == COLL_INTO))
+		return (struct key_range){first, first, 1};
+	if ((flags & RESP_TWO_KEYS) || (pure && pure->keys == COLL_TWO))
+		return (struct key_range){first, first + 1, 1};
+	return (struct key_range){first, pops ? -2 : MAX(command->arity - 1, -1), command->key_step};
+}
+
 /** Name, arity, flags and key positions; the ACL categories, tips, key specifications and subcommands are empty. */
 static void describe(struct buf *out, bool resp3, const struct resp_command *command)
 {
@@ -113,25 +146,16 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 		return;
 	}
 	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
-	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
-	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
-	enum coll_keys keys = pure ? pure->keys : command->flags & RESP_BLOCKS ? COLL_COUNTED : COLL_ALL;
-	bool is_container = (command->flags & RESP_SUBCOMMAND) && command->arity == -2; /* its keys vary */
-	int step = (command->flags & RESP_SCRIPT) || is_container || keys == COLL_COUNTED ? -1
-		   : keys == COLL_INTO                                                    ? 0
-											  : command->key_step;
+	const struct key_range keys = keys_of(command);
 	resp_reply_array(out, 10);
 	resp_reply_text(out, command->name);
 	resp_reply_integer(out, command->arity);
 	resp_reply_set(out, resp3, flag != NULL);
 	if (flag)
 		resp_reply_status(out, flag);
-	resp_reply_integer(out, step >= 0 ? resp_command_first_key(command) : 0);
-	resp_reply_integer(out, keys == COLL_TWO   ? 2
-				: pops && step > 0 ? -2
-				: step > 0         ? MAX(command->arity - 1, -1)
-						   : step + 1);
-	resp_reply_integer(out, step > 0 ? step : step + 1);
+	resp_reply_integer(out, keys.first);
+	resp_reply_integer(out, keys.last);
+	resp_reply_integer(out, keys.step);
 	for (int i = 0; i < 4; i++)
 		resp_reply_set(out, resp3, 0);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* SET, its older forms, and GETEX, which shares its options. A write that depends on nothing stored exists at every level. */
+/* SET, its older forms, and MSETEX and GETEX, which share its options. A write that depends on nothing stored exists at every level. */
 #include "server/redis/commands/resp_update.h"
 
 /** Options of one group exclude each other, but each may be repeated. */
@@ -14,7 +14,7 @@ enum option_kind {
 	OPTION_PERSIST,
 	OPTION_TIME
 };
-enum { FOR_SET = 1, FOR_GETEX = 2 };
+enum { FOR_SET = 1, FOR_GETEX = 2, FOR_MSETEX = 4, FOR_ALL = FOR_SET | FOR_GETEX | FOR_MSETEX };
 
 struct option {
 	const char *name;
@@ -25,14 +25,14 @@ struct option {
 };
 
 static const struct option known_options[] = {
-	{"ex", OPTION_TIME, GROUP_EXPIRY, FOR_SET | FOR_GETEX, TIME_SECONDS},
-	{"px", OPTION_TIME, GROUP_EXPIRY, FOR_SET | FOR_GETEX, TIME_MS},
-	{"exat", OPTION_TIME, GROUP_EXPIRY, FOR_SET | FOR_GETEX, TIME_ABSOLUTE | TIME_SECONDS},
-	{"pxat", OPTION_TIME, GROUP_EXPIRY, FOR_SET | FOR_GETEX, TIME_ABSOLUTE | TIME_MS},
-	{"keepttl", OPTION_KEEPTTL, GROUP_EXPIRY, FOR_SET, 0},
+	{"ex", OPTION_TIME, GROUP_EXPIRY, FOR_ALL, TIME_SECONDS},
+	{"px", OPTION_TIME, GROUP_EXPIRY, FOR_ALL, TIME_MS},
+	{"exat", OPTION_TIME, GROUP_EXPIRY, FOR_ALL, TIME_ABSOLUTE | TIME_SECONDS},
+	{"pxat", OPTION_TIME, GROUP_EXPIRY, FOR_ALL, TIME_ABSOLUTE | TIME_MS},
+	{"keepttl", OPTION_KEEPTTL, GROUP_EXPIRY, FOR_SET | FOR_MSETEX, 0},
 	{"persist", OPTION_PERSIST, GROUP_EXPIRY, FOR_GETEX, 0},
-	{"nx", OPTION_NX, GROUP_CONDITION, FOR_SET, 0},
-	{"xx", OPTION_XX, GROUP_CONDITION, FOR_SET, 0},
+	{"nx", OPTION_NX, GROUP_CONDITION, FOR_SET | FOR_MSETEX, 0},
+	{"xx", OPTION_XX, GROUP_CONDITION, FOR_SET | FOR_MSETEX, 0},
 	{"ifeq", OPTION_IFEQ, GROUP_CONDITION, FOR_SET, 0},
 	{"get", OPTION_GET, GROUP_GET, FOR_SET, 0},
 };
@@ -158,6 +158,44 @@ void cmd_mset(struct resp_call *call)
 		resp_call_fail_arity(call);
 	else
 		put(call);
+}
+
+static void reply_whether_set(struct resp_call *call) { resp_reply_integer(resp_out(call), !call->tally); }
+
+/* With a condition it is a chain of steps: a check for each key, and then the writes, which are skipped if one fails. */
+void cmd_msetex(struct resp_call *call)
+{
+	static const struct resp_plan plan = {.take = note_refusal, .finish = reply_whether_set};
+	struct set_options o = {0};
+	int64_t count = 0;
+	if (!decimal_parse(call->argv[1], &count) || count < 1 || count > INT32_MAX)
+		resp_call_fail(call, "ERR invalid numkeys value or out of range");
+	else if (count > (call->argc - 2) / 2)
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	if (call->failed)
+		return;
+
+	uint32_t end = 2 + 2 * (uint32_t)count;
+	if (!parse_options(call, end, FOR_MSETEX, &o) || !take_time_option(call, &o) ||
+	    !resp_bucket_check_transactions(call, RESP_UNSUPPORTED))
+		return;
+
+	enum option_kind condition = kind_in(&o, GROUP_CONDITION);
+	struct txn_step check = {STEP_CHECK, .has_expected = condition == OPTION_NX,
+				 .if_present = condition == OPTION_XX, .optional = true};
+	for (uint32_t at = 2; condition != OPTION_NONE && at < end; at += 2, check.chained = true)
+		resp_steps_add(call, call->argv[at], check);
+
+	struct txn_step write = call->step;
+	write.kind = STEP_UPDATE;
+	write.update.action = UPDATE_SET;
+	write.update.keep_ttl = kind_in(&o, GROUP_EXPIRY) == OPTION_KEEPTTL;
+	write.chained = condition != OPTION_NONE;
+	for (uint32_t at = 2; at < end; at += 2) {
+		write.value = call->argv[at + 1];
+		resp_steps_add(call, call->argv[at], write);
+	}
+	resp_steps_end(call, &plan);
 }
 
 void cmd_setnx(struct resp_call *call)

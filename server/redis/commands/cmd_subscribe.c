@@ -96,10 +96,13 @@ static bool skip_database(struct slice *text, uint32_t *ret)
 	return true;
 }
 
-/** Fails the call and returns false unless EVENT, the end of a keyevent channel or pattern, can ever occur. */
+/**
+ * Fails the call and returns false if the subscriber of EVENT, the end of a keyevent channel or pattern, would miss what it means.
+ * kvd neither evicts keys nor has RESTORE, so it is right that those two events never come.
+ */
 static bool check_event(struct resp_call *call, struct slice event)
 {
-	static const char *const names[] = {"set", "del", "expired"};
+	static const char *const names[] = {"set", "del", "expired", "evicted", "restore"};
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		if ((is_for_patterns(call) ? resp_glob_match_once : slice_equal)(event, slice_str(names[i])))
 			return true;

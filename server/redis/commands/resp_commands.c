@@ -7,30 +7,35 @@
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
 	{#name, cmd_collection, arity, (keys) != COLL_ONE,                                                         \
 	 ((flags) & COLL_WRITES ? RESP_WRITE : RESP_READ) | ((flags) & COLL_SHRINKS ? RESP_ADDS_NONE : 0) |        \
-		 ((keys) != COLL_ONE ? RESP_TRANSACTS : 0) | ((flags) & COLL_SUBCOMMAND ? RESP_SUBCOMMAND : 0)},
+		 ((keys) != COLL_ONE && !((flags) & COLL_NARROWS) ? RESP_TRANSACTS : 0) |                          \
+		 ((flags) & COLL_SUBCOMMAND ? RESP_SUBCOMMAND : 0)},
 const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 
-/** Commands of Redis that kvd lacks, separated by spaces, and the reason. */
-static const struct {
+/** The commands and subcommands of Valkey that kvd lacks, separated by spaces, and the reason. */
+static const struct refusal {
 	const char *names, *why;
-	bool is_probe; /* clients send it to learn about the server, and go on after ERR */
-} unsupported[] = {
-	{"sort sort_ro", "read the collection and sort it in the client", false},
-	{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
-	 "geosearchstore",
-	 "it has no geospatial indexes", false},
-	{"pfadd pfcount pfdebug pfmerge pfselftest", "it has no HyperLogLog operations", false},
+	bool is_probe; /* clients send it to learn about the server or to tune it, and go on after ERR */
+} refusals[] = {
 	{"fcall fcall_ro function module", "it has no functions or modules; use EVAL", false},
-	{"copy move swapdb lcs", "read the keys and write them, with WATCH and MULTI if that must be atomic",
-	 false},
-	{"asking cluster failover psync readonly readwrite replconf replicaof slaveof sync",
+	{"dump migrate restore restore-asking", "use COPY, or kvctl export and kvctl load", false},
+	{"swapdb", "databases are buckets, which keep their numbers; use MOVE or RENAME", false},
+	{"lcs", "read the two strings, and compare them in the client", false},
+	{"pfdebug pfselftest", "it tests the internals of Valkey", false},
+	{"asking cluster clusterscan failover psync readonly readwrite replconf replicaof slaveof sync",
 	 "any node serves any key, so connect as to a standalone server", true},
-	{"acl bgrewriteaof bgsave debug lastsave latency monitor object save shutdown",
+	{"acl bgrewriteaof bgsave debug lastsave latency monitor save shutdown client|import-source client|pause "
+	 "client|unpause config|resetstat config|rewrite config|set memory|doctor memory|malloc-stats memory|purge "
+	 "memory|stats",
 	 "use kvctl for administration", true},
-	{"dump migrate restore", "use kvctl export and kvctl load", false},
-	{"randomkey", "use SCAN", false},
-	{"substr", "use GETRANGE", false},
+	{"client|caching client|getredir client|tracking client|trackinginfo",
+	 "turn client-side caching off, or subscribe to keyspace notifications", true},
+	{"client|unblock", "use CLIENT KILL", true},
+	{"commandlog", "use SLOWLOG", true},
+	{"command|getkeys command|getkeysandflags", "any node serves any key, so no client needs to find them",
+	 true},
+	{"script|debug script|show", "keep the sources of scripts, and debug them with server.log", true},
+	{"lolwut", "INFO shows the version", true},
 };
 
 /** An open-addressing hash table of the rows. */
@@ -78,28 +83,38 @@ static bool is_listed(const char *names, struct slice name)
 	return false;
 }
 
-const char *resp_command_why_missing(struct slice name)
+static const struct refusal *find_refusal(struct slice name)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(unsupported); i++) {
-		if (is_listed(unsupported[i].names, name))
-			return unsupported[i].why;
+	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
+		if (is_listed(refusals[i].names, name))
+			return &refusals[i];
 	}
 	return NULL;
 }
 
-/* Clients look for the words "unknown command" before they fall back. */
+/* Clients look for the words "unknown command" or "unknown subcommand" before they fall back. */
+static void refuse(struct resp_call *call, const struct refusal *refusal, const char *kind, struct slice name)
+{
+	resp_call_fail(call, "%s unknown %s '%.*s': kvd does not support it; %s",
+		       refusal->is_probe ? "ERR" : RESP_UNSUPPORTED, kind, RESP_QUOTE(name), refusal->why);
+}
+
+const char *resp_command_why_missing(struct slice name)
+{
+	const struct refusal *refusal = find_refusal(name);
+	return refusal ? refusal->why : NULL;
+}
+
 void resp_command_refuse(struct resp_call *call)
 {
 	enum { QUOTED_MAX = 128 };
 	struct slice name = call->argv[0];
-	for (size_t i = 0; i < ARRAY_SIZE(unsupported); i++) {
-		if (is_listed(unsupported[i].names, name)) {
-			resp_call_fail(call, "%s unknown command '%.*s': kvd does not support it; %s",
-				       unsupported[i].is_probe ? "ERR" : RESP_UNSUPPORTED, RESP_QUOTE(name),
-				       unsupported[i].why);
-			return;
-		}
+	const struct refusal *refusal = find_refusal(name);
+	if (refusal) {
+		refuse(call, refusal, "command", name);
+		return;
 	}
+
 	CLEANUP(buf_release) struct buf args = BUF_INIT;
 	for (uint32_t i = 1; i < call->argc && args.size < QUOTED_MAX; i++)
 		buf_printf(&args, "'%.*s' ", (int)MIN(call->argv[i].size, QUOTED_MAX - args.size),
@@ -108,21 +123,42 @@ void resp_command_refuse(struct resp_call *call)
 		       buf_cstr(&args));
 }
 
+/** Replies to HELP, and fails any other subcommand. */
+static void answer_unlisted(struct resp_call *call, const struct resp_subcommand *subcommands)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT, text = BUF_INIT;
+	buf_printf(&name, "%s|%.*s", call->command->name, RESP_QUOTE(call->argv[1]));
+	buf_append_str(&text, "kvd supports only: ");
+	for (const struct resp_subcommand *sub = subcommands; sub->name; sub++)
+		buf_printf(&text, "%s%s", sub == subcommands ? "" : ", ", sub->name);
+
+	const struct refusal *refusal = find_refusal(buf_slice(&name));
+	if (refusal) {
+		refuse(call, refusal, "subcommand", call->argv[1]);
+	} else if (call->argc == 2 && resp_is(call->argv[1], "help")) {
+		struct buf *out = resp_out(call);
+		resp_reply_array(out, 1);
+		resp_reply_status(out, buf_cstr(&text));
+	} else {
+		resp_call_fail(call, "ERR unknown subcommand '%.*s'. %s", RESP_QUOTE(call->argv[1]),
+			       buf_cstr(&text));
+	}
+}
+
 bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands)
 {
-	CLEANUP(buf_release) struct buf names = BUF_INIT;
-	for (const struct resp_subcommand *sub = subcommands; sub->name; sub++) {
-		buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", sub->name);
-		if (!resp_is(call->argv[1], sub->name))
-			continue;
-		if (call->argc < sub->argc_min || call->argc > sub->argc_max)
-			resp_call_fail(call, "ERR wrong number of arguments for '%s|%s' command",
-				       call->command->name, sub->name);
-		return !call->failed;
+	const struct resp_subcommand *sub = subcommands;
+	while (sub->name && !resp_is(call->argv[1], sub->name))
+		sub++;
+	if (!sub->name) {
+		answer_unlisted(call, subcommands);
+		return false;
 	}
-	resp_call_fail(call, "ERR unknown subcommand '%.*s'. kvd supports only: %s", RESP_QUOTE(call->argv[1]),
-		       buf_cstr(&names));
-	return false;
+
+	if (call->argc < sub->argc_min || call->argc > sub->argc_max)
+		resp_call_fail(call, "ERR wrong number of arguments for '%s|%s' command", call->command->name,
+			       sub->name);
+	return !call->failed;
 }
 
 bool resp_command_take_pattern(struct resp_call *call, struct slice pattern)

@@ -28,6 +28,13 @@
 	X("msetnx",         cmd_msetnx,     -3,  2, RESP_WRITE | RESP_TRANSACTS) \
 	X("rename",         cmd_rename,      3,  1, RESP_WRITE | RESP_TRANSACTS) \
 	X("renamenx",       cmd_renamenx,    3,  1, RESP_WRITE | RESP_TRANSACTS) \
+	X("msetex",         cmd_msetex,     -4,  1, RESP_WRITE | RESP_TRANSACTS | RESP_COUNTS_KEYS) \
+	X("copy",           cmd_copy,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_TWO_KEYS) \
+	X("move",           cmd_move,        3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_ONE_KEY_FIXED) \
+	X("sort",           cmd_sort,       -2,  1, RESP_WRITE | RESP_TRANSACTS | RESP_ONE_KEY_FIXED) \
+	X("sort_ro",        cmd_sort,       -2,  1, RESP_READ | RESP_TRANSACTS | RESP_ONE_KEY_FIXED) \
+	X("georadius",      cmd_georadius,  -6,  1, RESP_WRITE | RESP_TRANSACTS | RESP_ONE_KEY_FIXED) \
+	X("georadiusbymember", cmd_georadiusbymember, -5, 1, RESP_WRITE | RESP_TRANSACTS | RESP_ONE_KEY_FIXED) \
 	X("setnx",          cmd_setnx,       3,  0, RESP_WRITE) \
 	X("setex",          cmd_setex,       4,  0, RESP_WRITE) \
 	X("psetex",         cmd_psetex,      4,  0, RESP_WRITE) \
@@ -38,6 +45,7 @@
 	X("append",         cmd_append,      3,  0, RESP_WRITE) \
 	X("strlen",         cmd_strlen,      2,  0, RESP_READ) \
 	X("getrange",       cmd_getrange,    4,  0, RESP_READ) \
+	X("substr",         cmd_getrange,    4,  0, RESP_READ) \
 	X("setrange",       cmd_setrange,    4,  0, RESP_WRITE) \
 	X("unlink",         cmd_del,        -2,  1, RESP_WRITE | RESP_ADDS_NONE | RESP_DELETES) \
 	X("exists",         cmd_exists,     -2,  1, RESP_READ) \
@@ -67,6 +75,7 @@
 	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES | RESP_REHEARSES) \
 	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS | RESP_IN_SCRIPT) \
 	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS | RESP_IN_SCRIPT) \
+	X("randomkey",      cmd_randomkey,   1, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
 	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
 	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS) \
 	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS | RESP_ADMIN) \
@@ -96,6 +105,7 @@
 	X("pubsub",         cmd_pubsub,     -2, -1, RESP_READ | RESP_ALONE) \
 	X("time",           cmd_time,        1, -1, RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
+	X("waitaof",        cmd_waitaof,     4, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("slowlog",        cmd_slowlog,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("memory",         cmd_memory,      -2,  1, RESP_READ | RESP_SUBCOMMAND) \
@@ -131,10 +141,10 @@ extern const size_t resp_command_count;
 /** NULL if there is no such command. */
 const struct resp_command *resp_command_find(struct slice name);
 
-/** Why kvd lacks the command NAME of Redis, in static storage. NULL if Redis lacks it too. */
+/** Why kvd lacks the command NAME of Valkey, in static storage. NULL if Valkey lacks it too. */
 const char *resp_command_why_missing(struct slice name);
 
-/** Fails a call that has no row, with the reason if Redis has the command. */
+/** Fails a call that has no row, with the reason if Valkey has the command. */
 void resp_command_refuse(struct resp_call *call);
 
 struct resp_subcommand {
@@ -142,7 +152,7 @@ struct resp_subcommand {
 	uint32_t argc_min, argc_max;
 };
 
-/** Fails the call and returns false unless argv[1] is one of SUBCOMMANDS with a valid number of arguments. */
+/** True if argv[1] is one of SUBCOMMANDS, with a valid number of arguments. Otherwise the call has failed, or has the reply to HELP. */
 MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands);
 
 /** Fails the call and returns false unless its operation will run at the level that KV.WITH has asked for. */

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "server/access/check.h"
 #include "server/redis/session/resp_channel.h"
+#include "server/redis/syntax/resp_classes.h"
 #include "server/shard/gate.h"
 
 enum {
@@ -179,7 +180,7 @@ static void on_timer(void *data)
 
 bool resp_notify_covers_wildcards(const struct server *server)
 {
-	return server->config->redis_notify_wildcards || server->resp->notifies_wildcards;
+	return server->config->redis_notify_wildcards || resp_classes_are_on(server->resp->notify_classes);
 }
 
 /** A wildcard whose user lacks the grant, or whose connection has no room, goes on with ordinary messages alone. */
@@ -215,14 +216,15 @@ static void run_switched_on(struct loop_item *item, bool live)
 	}
 }
 
-/* Redis sends nothing unless the flags name both a kind of channel and a class of events. */
-void resp_notify_configure(struct server *server, struct slice flags)
+uint32_t resp_notify_classes(const struct resp_session *s)
 {
-	size_t channels = 0;
-	for (size_t i = 0; i < flags.size; i++)
-		channels += flags.data[i] == 'K' || flags.data[i] == 'E';
-	bool is_on = channels > 0 && channels < flags.size;
-	if (atomic_exchange(&server->resp->notifies_wildcards, is_on) || !is_on)
+	return s->notify.own_classes ? s->notify.own_classes : s->shard->server->resp->notify_classes;
+}
+
+void resp_notify_configure(struct server *server, uint32_t classes)
+{
+	if (resp_classes_are_on(atomic_exchange(&server->resp->notify_classes, classes)) ||
+	    !resp_classes_are_on(classes))
 		return;
 	for (uint32_t i = 0; i < server->shard_count; i++) {
 		struct switched_on *on = xmalloc(sizeof *on);

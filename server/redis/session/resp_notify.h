@@ -50,11 +50,12 @@ struct resp_subscription {
 
 /** The subscriptions of one session. */
 struct resp_notify {
-	struct ilist listed; /* NEW and ACTIVE, oldest first */
-	uint32_t active;     /* how many of them are ACTIVE */
-	uint32_t sharded;    /* how many of those are to shard channels */
-	uint32_t watches;    /* how many of the listed ones are watched */
-	uint32_t cost;       /* the sum of resp_glob_cost over them */
+	struct ilist listed;  /* NEW and ACTIVE, oldest first */
+	uint32_t active;      /* how many of them are ACTIVE */
+	uint32_t sharded;     /* how many of those are to shard channels */
+	uint32_t watches;     /* how many of the listed ones are watched */
+	uint32_t cost;        /* the sum of resp_glob_cost over them */
+	uint32_t own_classes; /* that its user has set without the right to set those of the node; otherwise 0 */
 
 	/* private */
 	uint32_t held; /* watched ones, listed or removed */
@@ -88,8 +89,11 @@ bool resp_notify_is_reserved(struct slice channel);
 
 bool resp_notify_covers_wildcards(const struct server *server);
 
-/** Any thread: what CONFIG SET notify-keyspace-events FLAGS does on this node. Existing wildcards follow a moment later. */
-void resp_notify_configure(struct server *server, struct slice flags);
+/** Any thread: what CONFIG SET notify-keyspace-events does with CLASSES on this node. Existing wildcards follow a moment later. */
+void resp_notify_configure(struct server *server, uint32_t classes);
+
+/** What CONFIG GET shows to S, as a set of resp_classes.h. */
+uint32_t resp_notify_classes(const struct resp_session *s);
 
 /** The request that establishes a watch for SUB. It borrows from SUB. */
 struct msg_request resp_notify_request(const struct resp_subscription *sub);

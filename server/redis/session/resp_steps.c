@@ -5,6 +5,8 @@
 #include "server/redis/session/resp_gate.h"
 #include "server/redis/session/resp_naming.h"
 
+const struct txn_step resp_step_changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
+
 /* ---- Events ---- */
 
 struct txn_step resp_steps_at(struct resp_op *op, uint32_t index)
@@ -174,6 +176,11 @@ void resp_steps_add(struct resp_call *call, struct slice key, struct txn_step st
 {
 	step.bucket = call->bucket;
 	step.key = key;
+	resp_steps_add_in(call, step);
+}
+
+void resp_steps_add_in(struct resp_call *call, struct txn_step step)
+{
 	check_step(call, &step);
 	if (resp_steps_of(&call->steps).count <= TXN_STEPS_MAX) /* one more shows the flaw */
 		buf_append(&call->steps, &step, sizeof step);

@@ -17,6 +17,12 @@ void resp_steps_for_keys(struct resp_call *call, enum step_kind kind, const stru
 void resp_steps_add(struct resp_call *call, struct slice key, struct txn_step step);
 void resp_steps_end(struct resp_call *call, const struct resp_plan *plan);
 
+/** Appends a STEP that has its bucket and its key. */
+void resp_steps_add_in(struct resp_call *call, struct txn_step step);
+
+/** Declares a key that a command which computes may read and change. */
+extern const struct txn_step resp_step_changes;
+
 /** Calls the function of CALL, which is queued or a script's, in the selected bucket. False if it has its reply already. */
 bool resp_steps_describe(struct resp_call *call);
 

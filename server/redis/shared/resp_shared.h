@@ -81,7 +81,7 @@ struct resp_port {
 	pthread_mutex_t sample_mutex;
 	struct resp_sample sample;
 	_Atomic uint64_t accepted;       /* connections */
-	_Atomic bool notifies_wildcards; /* by CONFIG SET: see resp_notify.h */
+	_Atomic uint32_t notify_classes; /* by CONFIG SET, or 0: see resp_notify.h */
 	uint32_t shard_count;
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;

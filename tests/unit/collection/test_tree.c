@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Properties of paged collections. Plain values are the reference; tests/redis/redis_diff.py compares those with redis-server. */
+/* Properties of paged collections. Plain values are the reference; tests/redis/redis_diff.py compares those with Valkey. */
 #include "tests/support/test.h"
 
 #include "base/hash.h"
@@ -47,6 +47,7 @@ static const char *const zset_commands[] = {"zadd K* S M",
 					    "zunionstore c 2 K K weights S S",
 					    "zdiff 2 K K",
 					    "zintercard 2 K K limit N",
+					    "sortwith 1 K 0 by nosort desc limit N N",
 					    NULL};
 static const char *const list_commands[] = {"rpush K* M",
 					    "lpush K* M",
@@ -63,9 +64,21 @@ static const char *const list_commands[] = {"rpush K* M",
 					    "linsert K after M M",
 					    "lpos K M rank -1 count N",
 					    "lmove K K left right",
+					    "sortwith 1 K 0 alpha desc limit N NN",
+					    "sortinto c 1 K 0 alpha get # get none",
 					    "rpoplpush K K",
 					    "lmove K K left left",
 					    NULL};
+static const char *const geo_commands[] = {"geoadd K* S.T S.T M",
+					   "geoadd K xx ch* S S M",
+					   "geopos K* M",
+					   "geodist K M M",
+					   "geosearch K fromlonlat S S byradius T km withdist",
+					   "geosearch K frommember M bybox T T mi desc count N withhash",
+					   "geosearch K bypolygon 3 S S S S S S count N any",
+					   "geosearchstore c K fromlonlat S S byradius T mi count NN",
+					   "zrem K* M",
+					   NULL};
 static const char *const stream_commands[] = {"xadd K @ M M",
 					      "xadd K @ M M M M",
 					      "xadd a @ M M",
@@ -100,8 +113,8 @@ static const char *const group_commands[] = {"xadd K @ M M",
 					     "xgroup destroy K gb",
 					     "xsetid c T",
 					     NULL};
-static const char *const *const commands[] = {hash_commands, set_commands,    zset_commands,
-					      list_commands, stream_commands, group_commands};
+static const char *const *const commands[] = {hash_commands,   set_commands,   zset_commands, list_commands,
+					      stream_commands, group_commands, geo_commands};
 
 static void draw_command(struct rng *rng, const char *const *patterns, uint32_t members, struct buf *line)
 {
@@ -314,6 +327,34 @@ static void ten_times_the_items_cost_less_than_half_more(void **state)
 	assert_in_range(bytes_written_among(80000), few / 2, few * 3 / 2);
 }
 
+/** Of COUNT places, a kilometre apart in rows of 200, the same few are near the centre of the search. */
+static uint64_t pages_searched_among(int count)
+{
+	PAGED(p, 1024);
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	for (int i = 0; i < count; i++) {
+		int row = i / 200, column = i % 200;
+		buf_printf(&line, " %.2f %.2f %d", column * 0.01, row * 0.01, i);
+		if (column < 199)
+			continue;
+		paged_run(&p, "geoadd a%s", buf_cstr(&line));
+		buf_clear(&line);
+	}
+	paged_settle(&p);
+
+	p.reads = 0;
+	assert_memory_equal(paged_run(&p, "geosearch a fromlonlat 1 0.05 byradius 2 km"), "*9\r\n", 4);
+	assert_memory_equal(paged_run(&p, "geosearch a fromlonlat 1 0 byradius 999 km count 2 any"), "*2\r\n", 4);
+	assert_memory_equal(paged_run(&p, "sortwith 1 a 0 by nosort limit 500 3"), "*3\r\n", 4);
+	return p.reads;
+}
+
+static void a_search_reads_the_pages_of_its_area(void **state)
+{
+	uint64_t few = pages_searched_among(3000);
+	assert_in_range(pages_searched_among(30000), 1, 2 * few);
+}
+
 static void a_trim_reads_no_page_and_bounded_flushes_return_the_space(void **state)
 {
 	PAGED(p, 256);
@@ -444,6 +485,7 @@ int main(void)
 		cmocka_unit_test(pages_drafts_pauses_and_late_flushes_change_no_answer),
 		cmocka_unit_test(a_scan_returns_each_lasting_member_once_while_others_come_and_go),
 		cmocka_unit_test(ten_times_the_items_cost_less_than_half_more),
+		cmocka_unit_test(a_search_reads_the_pages_of_its_area),
 		cmocka_unit_test(a_trim_reads_no_page_and_bounded_flushes_return_the_space),
 		cmocka_unit_test(scattered_changes_leave_neither_large_nor_sparse_pages),
 		cmocka_unit_test(long_commands_pause_hold_few_pages_and_stop_at_their_limit),
