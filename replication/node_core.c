@@ -109,7 +109,8 @@ static void on_stored(struct node_core *core, const struct stored_change *change
 {
 	gc_stored(core, change->key->partition, change->after);
 	leaving_note_stored(core, change->key->partition, change->after->ver);
-	if (change->before->expires_ms != 0 || change->after->expires_ms != 0)
+	if (change->before->expires_ms != 0 || change->after->expires_ms != 0 ||
+	    record_has_field_expiry(change->before) || record_has_field_expiry(change->after))
 		expiry_stored(core, change);
 	if (change->before->type != VALUE_STRING)
 		sweeper_stored(core, change);

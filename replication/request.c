@@ -205,8 +205,13 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		*ret_text = "the value does not match the checksum sent with it; send it again";
 		return KV_CORRUPT;
 	}
-	return write_check_type(write_action(m->opcode, r), r->type,
-				slice_of(r->value.data, r->value.size - compared), ret_text);
+	const struct slice operand = slice_of(r->value.data, r->value.size - compared);
+	enum update_action action = write_action(m->opcode, r);
+	if (!core_allows_field_expiry(core) && write_needs_field_expiry(action, r->type, operand)) {
+		*ret_text = FIELD_EXPIRY_LEVEL_TEXT;
+		return KV_UNSUPPORTED;
+	}
+	return write_check_type(action, r->type, operand, ret_text);
 }
 
 /** Whether the core may take work on now. */

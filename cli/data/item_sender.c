@@ -3,11 +3,14 @@
 
 #include <kv/types.h>
 
+#include "base/clock.h"
 #include "cli/ctl/rate_limit.h"
 #include "cli/text/interrupt.h"
 #include "collection/stream.h"
 
-/** A score, or the ID of a stream's entry. */
+enum { ITEM_WORDS_MAX = 3 };
+
+/** A score, a time, or the ID of a stream's entry. */
 struct number_text {
 	char digits[sizeof "18446744073709551615-18446744073709551615"];
 };
@@ -18,12 +21,33 @@ static const char *const names[VALUE_TYPE_COUNT][ITEM_REMOVE + 1] = {
 	[VALUE_STREAM] = {"XLOAD", NULL, "XDEL"},
 };
 
-/** Writes one or two WORDS, which may point into TEXT, and returns how many. */
-static size_t spell(const struct item_sender *s, enum item_action action, const struct coll_item *item,
-		    struct number_text *text, struct kv_slice *words)
+bool item_sender_may_have_lapsed(const struct item_sender *s)
+{
+	return s->lasts_ms != 0 && s->lasts_ms <= clock_wall_us() / USEC_PER_MSEC + ITEM_SENDER_CLOCK_MS;
+}
+
+/** True if the next command would add a field that expires. Only then does it need HLOAD, which earlier releases lack. */
+static bool adds_times(const struct item_sender *s, enum item_action action, struct reader in)
+{
+	for (size_t i = 0; s->type == VALUE_HASH && action == ITEM_ADD && i < ITEM_SENDER_COMMAND_ITEMS; i++) {
+		if (in.rest.size > 0 && coll_read_item(&in, s->type).expires_ms != 0)
+			return true;
+	}
+	return false;
+}
+
+/** Writes the WORDS of ITEM, which may point into TEXT, and returns how many. */
+static size_t spell(const struct item_sender *s, enum item_action action, bool with_time,
+		    const struct coll_item *item, struct number_text *text, struct kv_slice *words)
 {
 	enum value_type type = s->type;
 	words[0] = ctl_slice(item->member);
+	if (with_time) {
+		snprintf(text->digits, sizeof text->digits, "%llu", (unsigned long long)item->expires_ms);
+		words[1] = ctl_slice(item->value);
+		words[2] = kv_slice_str(text->digits);
+		return 3;
+	}
 	if (action == ITEM_REMOVE && type == VALUE_STREAM && !s->has_state) {
 		struct stream_id id = stream_id_of(item->member);
 		snprintf(text->digits, sizeof text->digits, "%llu-%llu", (unsigned long long)id.ms,
@@ -45,11 +69,15 @@ static size_t spell(const struct item_sender *s, enum item_action action, const 
 static size_t send_command(struct item_sender *s, enum item_action action, struct reader *in, struct kv_error *err)
 {
 	CLEANUP(free_ptr)
-	struct kv_slice *words = xmalloc((2 + 2 * (size_t)ITEM_SENDER_COMMAND_ITEMS) * sizeof *words);
+	struct kv_slice *words = xmalloc((2 + ITEM_WORDS_MAX * (size_t)ITEM_SENDER_COMMAND_ITEMS) * sizeof *words);
 	CLEANUP(free_ptr) struct number_text *texts = xmalloc(ITEM_SENDER_COMMAND_ITEMS * sizeof *texts);
 	size_t count = 0, items = 0, size = in->rest.size;
 	size_t size_max = s->refused_size ? s->refused_size / 2 : ITEM_SENDER_COMMAND_SIZE;
-	words[count++] = kv_slice_str(action == ITEM_REMOVE && s->has_state ? "XUNLOAD" : names[s->type][action]);
+	const char *name = action == ITEM_REMOVE && s->has_state ? "XUNLOAD" : names[s->type][action];
+	bool with_times = adds_times(s, action, *in);
+	if (item_sender_may_have_lapsed(s))
+		s->options.if_present = false;
+	words[count++] = kv_slice_str(with_times ? "HLOAD" : name);
 	words[count++] = ctl_slice(s->key);
 	for (struct reader next = *in; in->rest.size > 0 && items < ITEM_SENDER_COMMAND_ITEMS;
 	     *in = next, items++) {
@@ -57,7 +85,9 @@ static size_t send_command(struct item_sender *s, enum item_action action, struc
 		KV_ASSERT(!next.failed);
 		if (items > 0 && size - next.rest.size > size_max)
 			break;
-		count += spell(s, action, &item, &texts[items], words + count);
+		count += spell(s, action, with_times, &item, &texts[items], words + count);
+		if (action == ITEM_ADD)
+			s->lasts_ms = MAX(s->lasts_ms, item.expires_ms != 0 ? item.expires_ms : UINT64_MAX);
 	}
 	s->options.if_present |=
 		RATE_LIMIT_RETRY(err, kv_command(s->client, &s->options, words, count, NULL, err)) == KV_OK;

@@ -77,8 +77,12 @@ void staging_commit(struct staging *s, const struct kv_options *options)
 	size_t failed, conditions = kv_txn_move(txn, options, ctl_slice(buf_slice(&s->name)), ctl_slice(s->key));
 	s->exists =
 		RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, &s->options, txn, &item, &s->error)) != KV_OK;
-	if (s->error.status == KV_CONDITION_FAILED && kv_txn_failed(&item, &failed) && failed < conditions)
-		note_expiry(s);
+	if (s->error.status == KV_CONDITION_FAILED && kv_txn_failed(&item, &failed) && failed < conditions) {
+		if (item_sender_may_have_lapsed(&s->sender))
+			s->error = (struct kv_error){0}; /* nothing is left to store */
+		else
+			note_expiry(s);
+	}
 	kv_txn_free(txn);
 }
 

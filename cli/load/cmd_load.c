@@ -245,7 +245,7 @@ static int copy_databases(struct ctl *ctl, struct redis_source *source, json_t *
 	CLEANUP(json_release) json_t *left = redis_source_say_left(source, ctl, buckets);
 	row_writer_describe(load.writer, left);
 	int code = finish(&load);
-	if (code != 0 || ctl->args.rows.lossy || !redis_source_is_lossy(source, buckets))
+	if (code != 0 || ctl->args.rows.lossy || !redis_source_is_lossy(source))
 		return code;
 	ctl_say(ctl, "the copy is incomplete; --lossy accepts that");
 	return status_exit_code(KV_CHECK_FAILED);

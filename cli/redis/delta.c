@@ -17,7 +17,7 @@ static uint64_t hash_item(const struct coll_item *item)
 	uint64_t score = 0; /* also for -0 */
 	if (item->score != 0)
 		memcpy(&score, &item->score, sizeof score);
-	return hash64_seeded(item->value, hash64(item->member) + hash_u64(score));
+	return hash64_seeded(item->value, hash64(item->member) + hash_u64(score ^ item->expires_ms));
 }
 
 static int compare_hashes(const void *a, const void *b)

@@ -4,6 +4,7 @@ cli_sources += files(
   'redis_changes.c',
   'redis_check.c',
   'redis_dump.c',
+  'redis_fields.c',
   'redis_follow.c',
   'redis_groups.c',
   'redis_info.c',

@@ -79,15 +79,15 @@ static void check_commands(struct redis_check *c)
 	}
 }
 
-static void check_types(struct redis_check *c, const json_t *databases)
+static void check_types(struct redis_check *c)
 {
 	const char *name;
 	json_t *count;
 	json_object_foreach(c->source->skipped, name, count)
 		add_finding(c, "type", name, (uint64_t)json_integer_value(count));
 	add_finding(c, "type", "consumer groups of streams", c->source->groups);
-	add_finding(c, "type", "hashes whose fields expire",
-		    redis_info_expiring_hashes(&c->source->info, databases));
+	if (redis_source_lacks_field_times(c->source))
+		add_finding(c, "type", "the expiry of hash fields, because Redis refuses HPEXPIRETIME", 1);
 }
 
 /* ---- Sizes ---- */
@@ -197,7 +197,7 @@ int redis_check(struct ctl *ctl, struct redis_source *source, json_t *databases)
 	progress_clear(&c.progress);
 	add_finding(&c, "key", "further keys",
 		    c.refused_keys - MIN(c.refused_keys, (uint64_t)REDIS_CHECK_SHOWN_MAX));
-	check_types(&c, databases);
+	check_types(&c);
 	if (status != KV_OK)
 		ctl_say(ctl, "%s", why.message);
 	int code = interrupt_pending() ? INTERRUPT_EXIT_CODE : status == KV_OK ? report(&c, databases) : 1;

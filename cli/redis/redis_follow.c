@@ -292,7 +292,7 @@ static int report(struct redis_follow *f, const struct redis_sync *all, const st
 						       {"WRITTEN", "written", COLUMN_RIGHT},
 						       {"DELETED", "deleted", COLUMN_RIGHT}};
 	uint64_t different = MAX(all->different + all->extra, late->different + late->extra);
-	bool equal = different == 0 && (f->ctl->args.rows.lossy || !redis_source_is_lossy(&f->source, f->buckets));
+	bool equal = different == 0 && (f->ctl->args.rows.lossy || !redis_source_is_lossy(&f->source));
 	json_set_number(row, "keys", all->keys);
 	json_set_number(row, "different", different);
 	json_set_number(row, "written", f->written);

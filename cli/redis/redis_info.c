@@ -30,9 +30,8 @@ static void take_line(struct redis_info *info, char *name)
 	} else if (strncmp(name, "db", 2) == 0 && isdigit((uint8_t)name[2]) && number_after(value, "keys=") > 0) {
 		json_set_number(info->databases, name + 2, number_after(value, "keys="));
 		info->keys += number_after(value, "keys=");
-		json_set_number(info->expiring_hashes, name + 2,
-				number_after(value, "subexpiry=") +
-					number_after(value, "keys_with_volatile_items="));
+		info->expiring_hashes +=
+			number_after(value, "subexpiry=") + number_after(value, "keys_with_volatile_items=");
 	}
 }
 
@@ -58,27 +57,15 @@ enum kv_status redis_info_read(struct redis_info *info, struct redis_link *link,
 				    .major = number_after(text, "\nredis_version:"),
 				    .evicted = number_after(text, "\nevicted_keys:"),
 				    .databases = json_object(),
-				    .expiring_hashes = json_object(),
 				    .calls = json_object()};
 	for (char *rest = known ? reply->str : NULL; rest;)
 		take_line(info, strsep(&rest, "\r\n"));
 	return KV_OK;
 }
 
-uint64_t redis_info_expiring_hashes(const struct redis_info *info, const json_t *databases)
-{
-	uint64_t sum = 0;
-	const char *name;
-	json_t *count;
-	json_object_foreach(info->expiring_hashes, name, count) sum +=
-		json_object_get(databases, name) ? (uint64_t)json_integer_value(count) : 0;
-	return sum;
-}
-
 void redis_info_release(struct redis_info *info)
 {
 	json_decref(info->databases);
-	json_decref(info->expiring_hashes);
 	json_decref(info->calls);
 	*info = (struct redis_info){0};
 }

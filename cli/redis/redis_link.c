@@ -93,6 +93,16 @@ void redis_link_ask(struct redis_link *link, const char *format, ...)
 	redisFreeCommand(command);
 }
 
+void redis_link_ask_words(struct redis_link *link, const struct slice *words, size_t count)
+{
+	buf_printf(&link->unsent, "*%zu\r\n", count);
+	for (size_t i = 0; i < count; i++) {
+		buf_printf(&link->unsent, "$%zu\r\n", words[i].size);
+		buf_append_slice(&link->unsent, words[i]);
+		buf_append_str(&link->unsent, "\r\n");
+	}
+}
+
 enum kv_status redis_link_receive(struct redis_link *link, redisReply **ret, struct error *err)
 {
 	redisReader *reader = link->context->reader;

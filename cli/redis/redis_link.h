@@ -37,6 +37,9 @@ void redis_link_cut(const struct redis_link *link);
 /** Queues a command, in the format of redisCommand. It is sent before the next read. */
 void redis_link_ask(struct redis_link *link, const char *format, ...);
 
+/** The same for a command of COUNT WORDS. */
+void redis_link_ask_words(struct redis_link *link, const struct slice *words, size_t count);
+
 /** Reads the next reply, whatever it is. */
 enum kv_status redis_link_receive(struct redis_link *link, redisReply **ret, struct error *err);
 

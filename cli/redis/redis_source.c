@@ -50,23 +50,12 @@ static enum kv_status count_keys(struct redis_source *s, struct error *err)
 	return KV_OK;
 }
 
-static enum kv_status ask_about_field_ttls(struct redis_source *s, struct error *err)
-{
-	CLEANUP(redis_reply_release) redisReply *reply = NULL;
-	redis_link_ask(&s->link, "HPTTL key FIELDS 1 field");
-	if (redis_link_receive(&s->link, &reply, err) != KV_OK)
-		return KV_IO;
-	s->hides_field_ttls = !redis_reply_is_error(reply, "ERR unknown command");
-	return KV_OK;
-}
-
 enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url, struct error *err)
 {
-	*source = (struct redis_source){.skipped = json_object()};
+	*source = (struct redis_source){.skipped = json_object(), .fields.url = url};
 	if (redis_link_open(&source->link, url, err) != KV_OK ||
 	    redis_source_begin(source, url->database, /* keys= */ NULL, err) != KV_OK ||
-	    redis_source_refresh(source, err) != KV_OK ||
-	    (!source->info.known && ask_about_field_ttls(source, err) != KV_OK))
+	    redis_source_refresh(source, err) != KV_OK)
 		return KV_IO;
 	source->evicted_before = source->info.evicted;
 	/* A replica that has keys may be all that is left of its primary. One that is syncing is about to drop them. */
@@ -95,6 +84,7 @@ void redis_source_release(struct redis_source *source)
 {
 	redis_reply_release(&source->scan);
 	redis_link_release(&source->link);
+	redis_fields_release(&source->fields);
 	redis_info_release(&source->info);
 	buf_release(&source->tail.controls);
 	free(source->keys);
@@ -146,7 +136,6 @@ static enum kv_status measure_values(struct redis_source *s, struct error *err)
 		if (redis_link_expect(&s->link, "TYPE", REDIS_REPLY_STATUS, &type, err) != KV_OK)
 			return KV_IO;
 		s->sizes[i] = value_type_parse(slice_str(type->str), &s->types[i]) ? 0 : ABSENT;
-		s->met_hash |= s->types[i] == VALUE_HASH;
 		if (s->only_absent && s->sizes[i] == 0)
 			s->sizes[i] = NOT_WANTED;
 		if (s->sizes[i] == ABSENT && !s->given && strcmp(type->str, "none") != 0)
@@ -297,7 +286,8 @@ static enum kv_status add_entry(struct coll_builder *builder, const redisReply *
 		coll_append_item(
 			&fields, VALUE_LIST,
 			&(struct coll_item){.member = slice_of(words->element[i]->str, words->element[i]->len)});
-	coll_builder_add(builder, &(struct coll_item){slice_of(id, STREAM_ID_SIZE), buf_slice(&fields), 0});
+	coll_builder_add(builder,
+			 &(struct coll_item){.member = slice_of(id, STREAM_ID_SIZE), .value = buf_slice(&fields)});
 	return KV_OK;
 }
 
@@ -468,7 +458,7 @@ static enum kv_status next_key(struct redis_source *s, struct row *row, struct e
 	return redis_source_blame(key, why.message, err);
 }
 
-enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)
+static enum kv_status read_row(struct redis_source *source, struct row *row, struct error *err)
 {
 	if (source->members_left > 0 || source->tail.unread.left > 0)
 		return read_part(source, row, err);
@@ -493,15 +483,28 @@ enum kv_status redis_source_read(struct redis_source *source, struct row *row, s
 	return KV_NOT_FOUND;
 }
 
+/** False if INFO has shown that no field of any hash expires. A follower reads it again before it takes a changed key. */
+static bool fields_may_expire(const struct redis_source *s)
+{
+	return !s->info.known || s->info.expiring_hashes > 0;
+}
+
+enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)
+{
+	enum kv_status status = read_row(source, row, err);
+	if (status != KV_OK || row->type != VALUE_HASH || !fields_may_expire(source))
+		return status;
+	return redis_fields_add_times(&source->fields, source->database, buf_slice(&row->key), &row->value, err);
+}
+
+bool redis_source_lacks_field_times(const struct redis_source *source)
+{
+	return source->fields.is_refused && fields_may_expire(source);
+}
+
 enum kv_status redis_source_foresee_loss(const struct redis_source *source, const struct redis_url *url,
 					 const json_t *databases, struct error *err)
 {
-	if (redis_info_expiring_hashes(&source->info, databases) > 0)
-		return error_set(
-			err, KV_REFUSED,
-			"nothing was stored: some hashes have fields that expire, which they would not in kvd; "
-			"--lossy copies them without that expiry");
-
 	/* Whoever names a database means only that one. */
 	if (url->names_database || url->is_private)
 		return KV_OK;
@@ -519,11 +522,10 @@ enum kv_status redis_source_foresee_loss(const struct redis_source *source, cons
 	return KV_OK;
 }
 
-bool redis_source_is_lossy(const struct redis_source *source, const json_t *databases)
+bool redis_source_is_lossy(const struct redis_source *source)
 {
 	return json_object_size(source->skipped) > 0 || source->groups > 0 ||
-	       redis_info_expiring_hashes(&source->info, databases) > 0 ||
-	       (source->hides_field_ttls && source->met_hash);
+	       redis_source_lacks_field_times(source);
 }
 
 json_t *redis_source_say_left(const struct redis_source *source, const struct ctl *ctl, const json_t *databases)
@@ -536,13 +538,8 @@ json_t *redis_source_say_left(const struct redis_source *source, const struct ct
 	if (source->groups > 0)
 		ctl_say(ctl, "consumer groups skipped: %llu; copying them needs Redis 6 or later",
 			(unsigned long long)source->groups);
-	uint64_t expiring = redis_info_expiring_hashes(info, databases);
-	if (expiring > 0)
-		ctl_say(ctl, "hashes whose fields expire in Redis, but not in kvd: %llu",
-			(unsigned long long)expiring);
-	if (source->hides_field_ttls && source->met_hash)
-		ctl_say(ctl,
-			"fields of hashes may expire in Redis, but do not in kvd; allow INFO, which tells whether any do");
+	if (redis_source_lacks_field_times(source))
+		ctl_say(ctl, "fields of hashes may expire in Redis, but do not in the copy; allow HPEXPIRETIME");
 	if (info->is_cluster)
 		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
 	if (info->is_stale)

@@ -13,6 +13,7 @@
 #define KV_CLI_REDIS_REDIS_SOURCE_H
 
 #include "cli/ctl/ctl.h"
+#include "cli/redis/redis_fields.h"
 #include "cli/redis/redis_groups.h"
 #include "cli/redis/redis_info.h"
 #include "cli/text/rows.h"
@@ -49,15 +50,14 @@ struct redis_source {
 	size_t next, asked;     /* a read and PTTL are in flight for the keys from `next` up to `asked` */
 	uint64_t asked_ms;      /* wall time before they were sent */
 	uint64_t evicted_before;
-	bool hides_field_ttls; /* the server has them, but refuses INFO, which counts them */
-	bool met_hash;
+	struct redis_fields fields;
 	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
 	uint32_t part;
 	bool reads_groups; /* it is a stream whose groups follow its entries */
 	struct redis_groups tail;
 };
 
-/** KV_IO, also for a replica that has not synced. SOURCE is to be released in any case. */
+/** KV_IO, also for a replica that has not synced. SOURCE borrows URL, and is to be released in any case. */
 enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url, struct error *err);
 
 /** Fits CLEANUP. */
@@ -85,8 +85,11 @@ enum kv_status redis_source_blame(struct slice key, const char *why, struct erro
 enum kv_status redis_source_foresee_loss(const struct redis_source *source, const struct redis_url *url,
 					 const json_t *databases, struct error *err);
 
-/** True if a copy of DATABASES lacks something of the keys that were read, or may lack their expiry. */
-bool redis_source_is_lossy(const struct redis_source *source, const json_t *databases);
+/** True if the server has refused to say when the fields of a hash expire, and some may. */
+bool redis_source_lacks_field_times(const struct redis_source *source);
+
+/** True if a copy lacks something of the keys that were read, or may lack their expiry. */
+bool redis_source_is_lossy(const struct redis_source *source);
 
 /** Says what a copy of DATABASES, an object by their numbers, lacks or may lack. Returns a new object with fields for its summary. */
 json_t *redis_source_say_left(const struct redis_source *source, const struct ctl *ctl, const json_t *databases);

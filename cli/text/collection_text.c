@@ -149,11 +149,23 @@ static bool take_control(struct slice *rest, struct buf *bytes, struct coll_item
 	return false;
 }
 
+/** Takes the time that may follow the value of a field. */
+static bool take_expiry(struct slice *rest, uint64_t *ret_ms)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	int64_t ms = 0;
+	if (take_mark(rest, ',') && !(take_bytes(rest, &text) && decimal_parse(buf_slice(&text), &ms) && ms > 0))
+		return false;
+	*ret_ms = (uint64_t)ms;
+	return true;
+}
+
 /** Takes one member, and what goes with it in a collection of TYPE. */
 static bool take_item(struct slice *rest, enum value_type type, bool in_object, struct buf *first,
 		      struct buf *second, struct coll_item *ret)
 {
 	bool taken;
+	uint64_t expires_ms = 0;
 	if (type == VALUE_STREAM && take_mark(rest, '{'))
 		return take_control(rest, first, ret);
 	if (type == VALUE_SET || type == VALUE_LIST)
@@ -164,8 +176,9 @@ static bool take_item(struct slice *rest, enum value_type type, bool in_object, 
 		taken = take_bytes(rest, first) && take_mark(rest, ':') && take_bytes(rest, second);
 	else
 		taken = take_mark(rest, '[') && take_bytes(rest, first) && take_mark(rest, ',') &&
-			take_bytes(rest, second) && take_mark(rest, ']');
-	*ret = (struct coll_item){.member = buf_slice(first)};
+			take_bytes(rest, second) && (type != VALUE_HASH || take_expiry(rest, &expires_ms)) &&
+			take_mark(rest, ']');
+	*ret = (struct coll_item){.member = buf_slice(first), .expires_ms = expires_ms};
 	if (value_type_has_values(type))
 		ret->value = buf_slice(second);
 	return taken && (type != VALUE_ZSET || decimal_parse_double(buf_slice(second), &ret->score));

@@ -27,7 +27,7 @@ bool kv_collection_next(enum kv_type type, struct kv_slice value, size_t *positi
 {
 	const uint8_t *bytes = value.data;
 	size_t at = MAX(*position, (size_t)COLL_HEADER_SIZE);
-	if (!is_collection(type) || at >= value.size || bytes[0] != COLL_FORMAT)
+	if (!is_collection(type) || at >= value.size || !coll_format_is_plain((enum value_type)type, bytes[0]))
 		return false;
 	struct reader in = reader_of(slice_of(bytes + at, value.size - at));
 	struct coll_item item = coll_read_item(&in, (enum value_type)type);
@@ -51,8 +51,9 @@ enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *m
 		return client_error(err, KV_INVALID, "a collection cannot be empty; delete the key instead");
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of((enum value_type)type);
 	for (size_t i = 0; i < count; i++) {
-		const struct coll_item item = {slice_in(members[i].name), slice_in(members[i].value),
-					       members[i].score};
+		const struct coll_item item = {.member = slice_in(members[i].name),
+					       .value = slice_in(members[i].value),
+					       .score = members[i].score};
 		if (type == KV_TYPE_ZSET && __builtin_isnan(item.score))
 			return client_error(err, KV_INVALID, "the score of member %zu is not a number", i);
 		if (COLL_HEADER_SIZE + builder.items.size + coll_item_size(builder.type, &item) > VALUE_SIZE_MAX)

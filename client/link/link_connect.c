@@ -225,7 +225,7 @@ static void link_greet(struct link *link)
 		.hello =
 			{
 				.kind = HELLO_CLIENT,
-				.features = (UINT64_C(1) << LEVEL_LOWEST) - 1,
+				.features = (UINT64_C(1) << LEVEL_HIGHEST) - 1,
 				.proto_min = PROTO_VERSION_MIN,
 				.proto_max = PROTO_VERSION_MAX,
 				.index = NODE_NONE,

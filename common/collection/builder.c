@@ -54,8 +54,9 @@ uint32_t coll_builder_finish_in(const struct coll_builder *b, struct coll_item *
 			items[count++] = items[i];
 	if (b->type == VALUE_ZSET)
 		qsort(items, count, sizeof *items, by_score);
+	size_t start = out->size;
 	coll_append_header(out, count);
 	for (uint32_t i = 0; i < count; i++)
-		coll_append_item(out, b->type, &items[i]);
+		coll_append_to_value(out, start, b->type, &items[i]);
 	return count;
 }

@@ -266,7 +266,7 @@ void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll
 		if (in_order && *done == 0)
 			coll_append_header(&p->stored, coll_span_count(span));
 		if (in_order)
-			coll_append_item(&p->stored, view->type, &item);
+			coll_append_to_value(&p->stored, 0, view->type, &item);
 		else
 			coll_collect(call, view->trees, &item, sizeof item);
 	}
@@ -341,8 +341,9 @@ void coll_reply_count(struct coll_call *call, enum value_type type)
 	struct coll_view *view;
 	const struct coll_key *key = call->keys;
 	struct coll_root root;
-	if (key->exists && key->type == type && !key->draft && coll_root_read(key->value, &root))
+	bool is_root = key->exists && key->type == type && !key->draft && coll_root_read(key->value, &root);
+	if (is_root && (root.expiring.count == 0 || root.expiring.first_ms > call->now_ms))
 		resp_reply_integer(call->out, root.count);
 	else if (coll_open(call, 0, type, &view))
-		resp_reply_integer(call->out, view->count);
+		resp_reply_integer(call->out, view->count - coll_view_expired(view, call->now_ms));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands on hashes. HRANDFIELD and HSCAN are in cmd_pick.c. */
+/* The commands on hashes. HRANDFIELD and HSCAN are in cmd_pick.c, and those on expiry in cmd_hash_expiry.c. */
 #include <inttypes.h>
 
 #include "collection/patch.h"
@@ -60,7 +60,8 @@ void coll_hincrby(struct coll_call *call)
 		coll_fail(call, "increment or decrement would overflow");
 	} else {
 		snprintf(text, sizeof text, "%" PRId64, sum);
-		coll_entry_set(patch->entries, coll_copy(call, slice_str(text)), 0);
+		coll_entry_set_field(patch->entries, coll_copy(call, slice_str(text)),
+				     patch->entries->item.expires_ms);
 		resp_reply_integer(call->out, sum);
 	}
 }
@@ -82,7 +83,7 @@ void coll_hincrbyfloat(struct coll_call *call)
 		coll_fail(call, "increment would produce NaN or Infinity");
 	} else {
 		struct slice sum = decimal_format_float(present + delta, text);
-		coll_entry_set(patch->entries, coll_copy(call, sum), 0);
+		coll_entry_set_field(patch->entries, coll_copy(call, sum), patch->entries->item.expires_ms);
 		resp_reply_bulk(call->out, sum);
 	}
 }
@@ -128,11 +129,13 @@ static void reply_all(struct coll_call *call, enum coll_shape shape)
 	struct coll_view *view;
 	if (!coll_open(call, 0, VALUE_HASH, &view))
 		return;
+	uint32_t expired = coll_view_expired(view, call->now_ms);
 	if (shape == SHAPE_FLAT)
-		resp_reply_map(call->out, call->resp3, view->count);
+		resp_reply_map(call->out, call->resp3, view->count - expired);
 	else
-		resp_reply_array(call->out, view->count);
+		resp_reply_array(call->out, view->count - expired);
 	coll_reply_items(call, view, coll_view_all(view), /* reverse= */ false, shape);
+	call->progress->listing.expired = expired;
 }
 
 void coll_hgetall(struct coll_call *call) { reply_all(call, SHAPE_FLAT); }

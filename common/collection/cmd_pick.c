@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
-#include "collection/call.h"
+#include "collection/expired.h"
 #include "resp/resp_glob.h"
 
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
@@ -22,11 +22,10 @@ static uint32_t draw_below(struct draw *d, uint32_t bound)
 	return (uint32_t)(((bits >> 32) * bound + ((bits & UINT32_MAX) * bound >> 32)) >> 32);
 }
 
-/** Collects COUNT random positions of VIEW in the call's tuples. DISTINCT ones come from Floyd's algorithm, and are sorted. */
-static bool draw(struct coll_call *call, struct draw *d, const struct coll_view *view, uint32_t count,
-		 bool distinct)
+/** Collects COUNT random numbers below BOUND in the call's tuples. DISTINCT ones come from Floyd's algorithm, and are sorted. */
+static bool draw(struct coll_call *call, struct draw *d, uint32_t bound, uint32_t count, bool distinct)
 {
-	KV_ASSERT(distinct ? count <= view->count : count == 0 || view->count > 0);
+	KV_ASSERT(distinct ? count <= bound : count == 0 || bound > 0);
 	struct coll_progress *p = call->progress;
 	if (count > COLL_HELD_ITEMS_MAX)
 		return coll_fail_as(call, FAILURE_TOO_LARGE, COLL_HELD_ERROR);
@@ -35,8 +34,7 @@ static bool draw(struct coll_call *call, struct draw *d, const struct coll_view 
 	while (p->tuples.count < count) {
 		if (!coll_step(&p->effort, COST_SEARCH))
 			return false;
-		uint32_t last = view->count - (distinct ? count - p->tuples.count : 1),
-			 at = draw_below(d, last + 1);
+		uint32_t last = bound - (distinct ? count - p->tuples.count : 1), at = draw_below(d, last + 1);
 		if (distinct && count > 1) {
 			at = hmap_first_same(&p->table, hash_u64(at)) ? last : at; /* hash_u64 has no collisions */
 			hmap_add(&p->table, coll_zeroed(call, sizeof(struct hmap_node)), hash_u64(at));
@@ -81,18 +79,25 @@ static void pick(struct coll_call *call, enum value_type type, const char *with)
 	int64_t wanted = 1;
 	if ((call->argc > 2 && !parse_count(call, with, &wanted)) || !coll_open(call, 0, type, &view))
 		return;
-	bool repeats = wanted < 0 && view->count > 0;
+	uint32_t expired = coll_view_expired(view, call->now_ms), live = view->count - expired;
+	if (!coll_find_expired(call, view, call->now_ms, live > 0 ? expired : 0))
+		return;
+	bool repeats = wanted < 0 && live > 0;
 	if (repeats && -wanted > COLL_REPEATS_MAX) {
 		coll_fail_as(call, FAILURE_TOO_LARGE,
 			     "a negative count may pick at most %u items; ask for fewer at a time",
 			     COLL_REPEATS_MAX);
 		return;
 	}
-	uint32_t count = (uint32_t)(repeats ? -wanted : MIN(MAX(wanted, 0), (int64_t)view->count));
+	uint32_t count = (uint32_t)(repeats ? -wanted : MIN(MAX(wanted, 0), (int64_t)live));
 	enum coll_shape shape = call->argc == 4 ? coll_pairs(call) : SHAPE_MEMBER;
 	struct draw *d = coll_state(call, sizeof *d);
-	if (!draw(call, d, view, count, !repeats))
+	if (!draw(call, d, live, count, !repeats))
 		return;
+	for (uint32_t i = 0; expired > 0 && i < count; i++) {
+		struct coll_tuple *drawn = &call->progress->tuples.tuples[i];
+		drawn->prefix = coll_position_of_live(call, (uint32_t)drawn->prefix);
+	}
 	if (call->argc > 2)
 		coll_reply_head(call, shape, count);
 	else if (count == 0)
@@ -117,7 +122,7 @@ void coll_spop(struct coll_call *call)
 		return;
 	uint32_t count = (uint32_t)MIN(wanted, (int64_t)view->count);
 	struct draw *d = coll_state(call, sizeof *d);
-	if (!draw(call, d, view, count, /* distinct= */ true))
+	if (!draw(call, d, view->count, count, /* distinct= */ true))
 		return;
 	for (; d->removed < count; d->removed++) {
 		uint32_t at = (uint32_t)call->progress->tuples.tuples[d->removed].prefix;
@@ -261,7 +266,7 @@ static void scan(struct coll_call *call, enum value_type type)
 		tree->effort->spent += item.member.size / MATCHED_BYTES_PER_COST;
 		if (sifts && (cursor_of(&item) < from || cursor_of(&item) >= cursor))
 			continue;
-		if (resp_glob_match(glob, item.member))
+		if (!coll_item_has_expired(&item, call->now_ms) && resp_glob_match(glob, item.member))
 			coll_collect(call, tree, &item, sizeof item);
 	}
 	enum coll_shape shape = type == VALUE_SET || o.only_members ? SHAPE_MEMBER : SHAPE_TEXT;

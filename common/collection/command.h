@@ -40,9 +40,11 @@ enum coll_flag {
 	COLL_NAMES_MEMBERS = 1 << 16, /* the same with members of a set */
 	COLL_LEVEL_13 = 1 << 17,      /* a write that the nodes of a lower feature level do not know */
 	COLL_NARROWS = 1 << 18,       /* see coll_command_narrow */
+	COLL_FIELD_EXPIRY = 1 << 19,  /* a write that needs FEATURE_FIELD_EXPIRY and a quorum */
 	COLL_CONSUMES = COLL_STREAM | COLL_GROUPS | COLL_NAMES_KEY,
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
+	COLL_TIMES_FIELDS = COLL_WRITES | COLL_FIELD_EXPIRY,
 };
 
 /* clang-format off */
@@ -65,19 +67,31 @@ enum coll_flag {
 	X(getbit,            3, COLL_ONE,     COLL_READS) \
 	X(hdel,             -3, COLL_ONE,     COLL_REMOVES | COLL_NAMES_FIELDS) \
 	X(hexists,           3, COLL_ONE,     COLL_READS) \
+	X(hexpire,          -6, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
+	X(hexpireat,        -6, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
+	X(hexpiretime,      -5, COLL_ONE,     COLL_READS) \
 	X(hget,              3, COLL_ONE,     COLL_READS) \
 	X(hgetall,           2, COLL_ONE,     COLL_READS) \
+	X(hgetdel,          -5, COLL_ONE,     COLL_TIMES_FIELDS | COLL_POPS) \
+	X(hgetex,           -5, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
 	X(hincrby,           4, COLL_ONE,     COLL_WRITES | COLL_INCREMENTS) \
 	X(hincrbyfloat,      4, COLL_ONE,     COLL_WRITES | COLL_INCREMENTS | COLL_RETURNS) \
 	X(hkeys,             2, COLL_ONE,     COLL_READS) \
 	X(hlen,              2, COLL_ONE,     COLL_READS) \
 	X(hmget,            -3, COLL_ONE,     COLL_READS) \
 	X(hmset,            -4, COLL_ONE,     COLL_WRITES | COLL_NAMES_FIELDS) \
+	X(hpersist,         -5, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
+	X(hpexpire,         -6, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
+	X(hpexpireat,       -6, COLL_ONE,     COLL_TIMES_FIELDS | COLL_RETURNS) \
+	X(hpexpiretime,     -5, COLL_ONE,     COLL_READS) \
+	X(hpttl,            -5, COLL_ONE,     COLL_READS) \
 	X(hrandfield,       -2, COLL_ONE,     COLL_READS) \
 	X(hscan,            -3, COLL_ONE,     COLL_READS) \
 	X(hset,             -4, COLL_ONE,     COLL_WRITES | COLL_NAMES_FIELDS) \
+	X(hsetex,           -6, COLL_ONE,     COLL_TIMES_FIELDS) \
 	X(hsetnx,            4, COLL_ONE,     COLL_WRITES) \
 	X(hstrlen,           3, COLL_ONE,     COLL_READS) \
+	X(httl,             -5, COLL_ONE,     COLL_READS) \
 	X(hvals,             2, COLL_ONE,     COLL_READS) \
 	X(lindex,            3, COLL_ONE,     COLL_READS) \
 	X(linsert,           5, COLL_ONE,     COLL_WRITES | COLL_SEARCHES) \
@@ -166,12 +180,15 @@ enum coll_flag {
 
 /**
  * Not of Redis: the forms in which XREAD and XREADGROUP run (stream.h), and "xload KEY MEMBER VALUE..." and "xunload KEY MEMBER...",
- * with which tools add and remove the stored items of a stream.
+ * with which tools add and remove the stored items of a stream. They add fields with "hload KEY FIELD VALUE EXPIRES_MS...", where 0 is
+ * never. With "hreap KEY", a node removes the earliest of the fields that had expired at the time of the seed, and replies with their number.
  * SORT runs as sortwith or sortinto (sort.h), and GEORADIUS with STORE as georadiusinto, which has that key before its other arguments.
  */
 #define COLL_OWN_COMMANDS(X) \
 	X(georadiusbymemberinto, -6, COLL_TWO, COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
 	X(georadiusinto,    -7, COLL_TWO,     COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
+	X(hload,            -5, COLL_ONE,     COLL_TIMES_FIELDS) \
+	X(hreap,             2, COLL_ONE,     COLL_TIMES_FIELDS | COLL_REMOVES) \
 	X(pfcountone,        2, COLL_ONE,     COLL_READS) \
 	X(sortinto,         -5, COLL_INTO,    COLL_WRITES | COLL_STORES | COLL_LEVEL_13) \
 	X(sortwith,         -4, COLL_COUNTED, COLL_READS) \
@@ -234,8 +251,8 @@ struct coll_call {
 	uint64_t seed;         /* for the commands that pick at random, and see COLL_STREAM */
 	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
-	uint64_t
-		now_ms; /* optional: when it runs. Consumer groups prefer this to the seed, which ages while a command waits */
+	/* When it runs: fields expire by this. Consumer groups prefer it, unless it is 0, to the seed, which ages while a command waits. */
+	uint64_t now_ms;
 	struct buf *out; /* the reply is appended */
 	uint32_t
 		effort; /* work after which a run pauses, such as COLL_EFFORT. 0: it neither pauses nor keeps progress */

@@ -123,16 +123,53 @@ static bool resolve(struct coll_edits *edits, struct coll_edit_list *list, struc
 	return !coll_halted(effort);
 }
 
+static void widen(struct coll_expiring *e, uint64_t expires_ms)
+{
+	e->first_ms = e->first_ms != 0 ? MIN(e->first_ms, expires_ms) : expires_ms;
+	e->last_ms = MAX(e->last_ms, expires_ms);
+}
+
+/** Finds the ends that the index of a hash will have. It reads a page only for an end that is removed. */
+static bool resolve_expiring(struct coll_edits *edits)
+{
+	const struct coll_edit_list *list = &edits->lists[TREE_INDEX];
+	const struct coll_expiring *old = &edits->view->root.expiring;
+	struct coll_tree *index = &edits->view->trees[TREE_INDEX];
+	struct coll_expiring *e = &edits->expiring;
+	struct coll_span kept = {0, old->count};
+	*e = (struct coll_expiring){.count = old->count + list->inserted - list->removed};
+
+	for (uint32_t i = 0; i < list->sort.count; i++) {
+		const struct edit *edit = edit_at(list, i), *mirrored = edit_at(list, list->sort.count - 1 - i);
+		if (edit->inserts)
+			widen(e, edit->item.expires_ms);
+		if (edit->span.from == kept.from)
+			kept.from = edit->span.to;
+		if (mirrored->span.to == kept.to)
+			kept.to = mirrored->span.from;
+	}
+	if (kept.from < kept.to) {
+		widen(e, kept.from == 0 ? old->first_ms : coll_tree_at(index, kept.from).expires_ms);
+		widen(e, kept.to == old->count ? old->last_ms : coll_tree_at(index, kept.to - 1).expires_ms);
+	}
+
+	/* An index that does not match its hash must not spoil the root. */
+	if (!coll_halted(index->effort))
+		index->effort->malformed = e->count > coll_edits_count(edits) || (e->count > 0 && e->first_ms == 0);
+	return !coll_halted(index->effort);
+}
+
 bool coll_edits_resolve(struct coll_edits *edits)
 {
 	struct coll_view *view = edits->view;
-	if (view->tree_count > TREE_INDEX && !edits->lists[TREE_ITEMS].by_item && !follow_removal(edits))
+	bool is_indexed = view->tree_count > TREE_INDEX;
+	if (is_indexed && view->type == VALUE_ZSET && !edits->lists[TREE_ITEMS].by_item && !follow_removal(edits))
 		return false;
 	for (uint32_t i = 0; i < view->tree_count; i++) {
 		if (!resolve(edits, &edits->lists[i], &view->trees[i]))
 			return false;
 	}
-	return true;
+	return !is_indexed || view->type == VALUE_ZSET || resolve_expiring(edits);
 }
 
 /** The bytes of the items of SPAN that the rope holds itself. */
@@ -213,10 +250,11 @@ bool coll_edits_apply(struct coll_edits *edits)
 				return false;
 			apply_next(view, &view->trees[i], list, &scratch);
 		}
-		KV_ASSERT(view->trees[i].rope.count == view->trees->rope.count);
+		KV_ASSERT(view->has_expiry || view->trees[i].rope.count == view->trees->rope.count);
 	}
 	view->count = view->trees->rope.count;
 	view->root.size = size_after(edits);
+	view->root.expiring = edits->expiring;
 	edits->applied = true;
 	return true;
 }

@@ -25,6 +25,7 @@ struct coll_edits {
 	struct arena *arena;
 	struct coll_edit_list lists[TREES_MAX];
 	size_t freed_size; /* of all items that are removed or replaced, if the command has read them; otherwise 0 */
+	struct coll_expiring expiring; /* private: what the resolved edits leave in the index of a hash */
 	bool applied;
 };
 

@@ -25,7 +25,7 @@ struct coll_iter coll_iter_of(enum value_type type, struct slice value)
 {
 	KV_ASSERT(type != VALUE_STRING);
 	struct coll_iter it = {.type = type, .in = reader_of(value)};
-	if (reader_u8(&it.in) != COLL_FORMAT)
+	if (!coll_format_is_plain(type, reader_u8(&it.in)))
 		it.in.failed = true;
 	it.left = reader_le32(&it.in);
 	/* Callers allocate by the count, and an item takes at least one byte. */
@@ -81,6 +81,7 @@ const char *coll_flaw(enum value_type type, struct slice value)
 {
 	struct coll_iter it = coll_iter_of(type, value);
 	struct coll_item item, previous = {0};
+	bool has_expiry = false;
 	if (it.in.failed)
 		return "the collection has an unknown format or a wrong count";
 	if (it.left == 0)
@@ -93,24 +94,31 @@ const char *coll_flaw(enum value_type type, struct slice value)
 		const char *flaw = type == VALUE_STREAM ? stream_item_flaw(&item, first ? NULL : &previous) : NULL;
 		if (flaw)
 			return flaw;
+		has_expiry |= item.expires_ms != 0;
 		previous = item;
 	}
 	if (it.in.failed || it.in.rest.size > 0)
 		return "the items of the collection do not match its size";
+	if (has_expiry != (value.data[0] == COLL_FORMAT_EXPIRING))
+		return "the format of the hash does not say whether a field expires";
 	return type == VALUE_ZSET && repeats_a_member(value) ? "the sorted set has a member twice" : NULL;
 }
 
-static size_t sized_size(struct slice s)
+static size_t number_size(uint64_t number)
 {
-	size_t size = s.size + 1;
-	for (size_t rest = s.size; rest >= LENGTH_MORE; rest >>= LENGTH_BITS)
+	size_t size = 1;
+	for (; number >= LENGTH_MORE; number >>= LENGTH_BITS)
 		size++;
 	return size;
 }
 
+static size_t sized_size(struct slice s) { return number_size(s.size) + s.size; }
+
 size_t coll_item_size(enum value_type type, const struct coll_item *item)
 {
 	size_t size = sized_size(item->member);
+	if (type == VALUE_HASH && item->expires_ms != 0)
+		size += COLL_EXPIRY_MARK_SIZE + number_size(item->expires_ms);
 	if (value_type_has_values(type))
 		return size + sized_size(item->value);
 	return type == VALUE_ZSET ? size + sizeof item->score : size;
@@ -140,9 +148,22 @@ void coll_append_header(struct buf *out, uint32_t count)
 
 void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item)
 {
+	if (type == VALUE_HASH && item->expires_ms != 0) {
+		KV_ASSERT(item->expires_ms <= INT64_MAX);
+		store_le16(buf_extend(out, COLL_EXPIRY_MARK_SIZE), COLL_EXPIRY_MARK);
+		coll_append_number(out, item->expires_ms);
+	}
 	append_sized(out, item->member);
 	if (value_type_has_values(type))
 		append_sized(out, item->value);
 	else if (type == VALUE_ZSET)
 		buf_append(out, &item->score, sizeof item->score);
+}
+
+void coll_append_to_value(struct buf *out, size_t start, enum value_type type, const struct coll_item *item)
+{
+	KV_ASSERT(start + COLL_HEADER_SIZE <= out->size);
+	coll_append_item(out, type, item);
+	if (type == VALUE_HASH && item->expires_ms != 0)
+		out->data[start] = COLL_FORMAT_EXPIRING;
 }

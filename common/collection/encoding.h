@@ -2,7 +2,7 @@
 /**
  * A collection as one plain value: sorted, and readable in place. Large ones have pages (page.h).
  *
- *   u8   format, 1
+ *   u8   format: 1, or 4 for a hash in which a field expires
  *   u32  number of items, at least 1 (little-endian): an empty collection is a deleted key
  *   the items, without gaps
  *
@@ -14,6 +14,7 @@
  *   stream      sized ID, sized fields    by ID; see stream.h
  *
  * Sized bytes follow their length, an unsigned LEB128 number in its shortest form. Members compare as slice_compare does.
+ * A field that expires follows the bytes 80 00, with which no length begins, and its time as such a number (field_expiry.h).
  * The type is not in the value: the record has it. All functions are pure, and none reads outside the bytes that it is given.
  */
 #ifndef KV_COLLECTION_ENCODING_H
@@ -23,14 +24,26 @@
 #include "base/bytes.h"
 #include "collection/type.h"
 
-enum { COLL_FORMAT = 1, COLL_HEADER_SIZE = 5 };
+enum { COLL_FORMAT = 1, COLL_FORMAT_EXPIRING = 4, COLL_HEADER_SIZE = 5 };
+enum { COLL_EXPIRY_MARK = 0x80, COLL_EXPIRY_MARK_SIZE = 2 };
 
 /** The slices are borrowed. */
 struct coll_item {
 	struct slice member; /* a field, member or element */
 	struct slice value;  /* only in a hash or a stream */
 	double score;        /* only in a sorted set */
+	uint64_t expires_ms; /* only in a hash: since 1970, below 2^63. 0: never */
 };
+
+static inline bool coll_item_has_expired(const struct coll_item *item, uint64_t now_ms)
+{
+	return item->expires_ms != 0 && item->expires_ms <= now_ms;
+}
+
+static inline bool coll_format_is_plain(enum value_type type, uint8_t format)
+{
+	return format == COLL_FORMAT || (format == COLL_FORMAT_EXPIRING && type == VALUE_HASH);
+}
 
 /** Reads the items of a value in their stored order. The value must outlive it. */
 struct coll_iter {
@@ -57,6 +70,9 @@ size_t coll_item_size(enum value_type type, const struct coll_item *item);
 /* For callers that keep the order themselves; others use builder.h. */
 void coll_append_header(struct buf *out, uint32_t count);
 void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item);
+
+/** Appends ITEM to the value whose header is at the offset START of OUT, and gives that the format which ITEM needs. */
+void coll_append_to_value(struct buf *out, size_t start, enum value_type type, const struct coll_item *item);
 
 /* An unsigned LEB128 number below 2^63. */
 void coll_append_number(struct buf *out, uint64_t number);
@@ -87,7 +103,14 @@ static inline struct slice coll_read_sized(struct reader *in)
 static inline __attribute__((always_inline)) struct coll_item coll_read_item(struct reader *in,
 									     enum value_type type)
 {
-	struct coll_item item = {.member = coll_read_sized(in)};
+	struct coll_item item = {0};
+	if (type == VALUE_HASH && in->rest.size >= COLL_EXPIRY_MARK_SIZE &&
+	    load_le16(in->rest.data) == COLL_EXPIRY_MARK) {
+		reader_take(in, COLL_EXPIRY_MARK_SIZE);
+		item.expires_ms = coll_read_number(in);
+		in->failed |= item.expires_ms == 0;
+	}
+	item.member = coll_read_sized(in);
 	if (value_type_has_values(type)) {
 		item.value = coll_read_sized(in);
 	} else if (type == VALUE_ZSET) {

@@ -4,13 +4,14 @@
  * A step says at which position of the new child each name now is, and so applies to any later root with the same stamp.
  *
  *   u8 enum step_kind, u64 tree. A conversion goes on with u64 the hash of the plain value, and the root that replaces it. A flush:
- *   u64 the old stamp, u64 the new stamp
+ *   u64 the old stamp, u64 the new stamp, u8 trees
  *   for each tree: a node (node.h) with the new child, u32 number of moves, and the moves, sorted by name
  *   number: the next page
  */
 #include "collection/flush.h"
 
 #include "base/hash.h"
+#include "collection/field_expiry.h"
 #include "collection/rewrite.h"
 
 enum step_kind {
@@ -36,12 +37,49 @@ static uint64_t name_of(const struct coll_piece *piece)
 struct coll_conversion {
 	struct coll_top top; /* it has no trees until the value is decoded */
 	struct coll_hash_sort sort;
+
+	/* For the index of a hash. */
+	struct coll_item *expiring;
+	struct coll_sort by_expiry;
+	struct buf index;
 };
 
 static void conversion_release(struct coll_conversion *c)
 {
 	coll_top_release(&c->top);
 	coll_hash_sort_release(&c->sort);
+	free(c->expiring);
+	coll_sort_release(&c->by_expiry);
+	buf_release(&c->index);
+}
+
+/** Gives the top of C the index of the well-formed hash of F, if a field of that expires. False if it has paused. */
+static bool index_expiries(struct coll_conversion *c, const struct coll_flush *f)
+{
+	struct coll_sort *sort = &c->by_expiry;
+	if (!c->expiring) {
+		struct coll_iter it = coll_iter_of(VALUE_HASH, f->value);
+		c->expiring = xmalloc(it.left * sizeof *c->expiring);
+		for (struct coll_item item; coll_iter_next(&it, &item);) {
+			if (item.expires_ms == 0)
+				continue;
+			c->expiring[sort->count] = coll_expiry_entry(item.member, item.expires_ms);
+			coll_sort_add(sort, &c->expiring[sort->count]);
+		}
+	}
+	if (sort->count == 0)
+		return true;
+	if (!coll_sort_encode(sort, VALUE_HASH, ORDER_EXPIRY, &(struct coll_effort){.budget = f->effort},
+			      &c->index))
+		return false;
+
+	bool sound = coll_plain_decode(VALUE_HASH, buf_slice(&c->index), &c->top.nodes[TREE_INDEX]);
+	KV_ASSERT(sound);
+	c->top.has_expiry = true;
+	c->top.tree_count = TREES_MAX;
+	c->top.root.expiring =
+		(struct coll_expiring){sort->count, sort->tuples[0].prefix, sort->tuples[sort->count - 1].prefix};
+	return true;
 }
 
 /** Appends a root without pages that has the items of the plain value of F. */
@@ -50,16 +88,19 @@ static enum coll_status convert(struct coll_conversion *c, const struct coll_flu
 	struct coll_top *top = &c->top;
 	if (top->tree_count == 0 && !coll_plain_decode(f->type, f->value, top->nodes))
 		return COLL_MALFORMED;
-	top->tree_count = f->type == VALUE_ZSET ? TREES_MAX : 1;
+	top->tree_count = f->type == VALUE_ZSET || top->has_expiry ? TREES_MAX : 1;
+	if (coll_has_expiry(f->type, f->value) && !top->has_expiry && !index_expiries(c, f))
+		return COLL_PAUSED;
 	if (f->type != VALUE_LIST && f->type != VALUE_STREAM) {
-		struct coll_node *hashed = &top->nodes[top->tree_count - 1];
+		struct coll_node *hashed = &top->nodes[f->type == VALUE_ZSET ? TREE_INDEX : TREE_ITEMS];
 		if (!coll_hash_sort_run(&c->sort, f->type, f->value, &(struct coll_effort){.budget = f->effort}))
 			return COLL_PAUSED;
 		coll_node_release(hashed);
 		bool sound = coll_plain_decode(f->type, buf_slice(&c->sort.sorted), hashed);
 		KV_ASSERT(sound);
 	}
-	top->root = (struct coll_root){.tree = f->tree, .stamp = f->tree, .next_page = 1};
+	top->root = (struct coll_root){
+		.expiring = top->root.expiring, .tree = f->tree, .stamp = f->tree, .next_page = 1};
 	top->serial = top->nodes->count;
 	coll_top_encode(top, out);
 	return COLL_DONE;
@@ -171,17 +212,23 @@ static enum coll_status plan_root(struct coll_flush *f, struct slice root)
 	buf_append_le64(&f->step, top.root.tree);
 	buf_append_le64(&f->step, top.root.stamp);
 	buf_append_le64(&f->step, f->stamp);
-	struct coll_rewrite r = {.flush = f, .root = &top.root, .budget = MAX(f->budget / top.tree_count, 1u)};
-	uint64_t room = (uint64_t)r.budget * f->page_size / 2;
-	if (root.size > COLL_ROOT_SIZE_MAX) {
-		uint64_t excess = (root.size - COLL_ROOT_SIZE_MAX) / top.tree_count;
-		room += excess + excess * top.root.count / f->value.size * PIECE_WEIGHT;
-		r.budget = (uint32_t)(2 * room / f->page_size);
-	}
+	buf_append_u8(&f->step, (uint8_t)top.tree_count);
+	struct coll_rewrite r = {.flush = f, .root = &top.root};
+	uint64_t run_size = top.nodes[TREE_ITEMS].run_size + top.nodes[TREE_INDEX].run_size;
 	for (uint32_t i = 0; i < top.tree_count; i++) {
-		r.order = i == TREE_INDEX ? ORDER_HASH : coll_order_of(f->type, /* paged= */ true);
+		const struct coll_node *node = &top.nodes[i];
+		r.budget = MAX(f->budget / top.tree_count, 1u);
+		uint64_t room = (uint64_t)r.budget * f->page_size / 2;
+
+		/* Each tree takes its share of what a root cannot hold. */
+		if (root.size > COLL_ROOT_SIZE_MAX && node->run_size > 0) {
+			uint64_t excess = (root.size - COLL_ROOT_SIZE_MAX) * node->run_size / run_size;
+			room += excess + excess * node->count / node->run_size * PIECE_WEIGHT;
+			r.budget = (uint32_t)(2 * room / f->page_size);
+		}
+		r.order = i == TREE_INDEX ? coll_index_order(f->type) : coll_order_of(f->type, /* paged= */ true);
 		r.effort.spent = 0;
-		plan_tree(&r, &top.nodes[i], room);
+		plan_tree(&r, node, room);
 	}
 	coll_append_number(&f->step, top.root.next_page);
 	return coll_effort_status(&r.effort);
@@ -282,6 +329,14 @@ static bool rebase(struct reader *in, enum value_type type, const struct coll_no
 	return !in->failed && end <= out->below;
 }
 
+/** Gives OUT the items of OLD, a tree that has begun since the flush was planned. */
+static bool carry_over(const struct coll_node *old, struct coll_node *out)
+{
+	for (uint32_t i = 0; i < old->piece_count; i++)
+		coll_node_add(out, old->pieces[i]);
+	return old->child_count == 0;
+}
+
 static bool convert_at_once(enum value_type type, struct slice value, uint64_t tree, struct buf *out)
 {
 	CLEANUP(conversion_release) struct coll_conversion c = {0};
@@ -313,11 +368,19 @@ bool coll_flush_apply(struct slice step, enum value_type type, struct slice valu
 	if (!coll_top_decode(type, value, &old) || old.root.tree != tree || old.root.stamp != expected)
 		return false;
 	CLEANUP(coll_top_release)
-	struct coll_top top = {.root = old.root, .serial = old.serial, .tree_count = old.tree_count};
+	struct coll_top top = {.root = old.root, .serial = old.serial};
 	top.root.stamp = reader_le64(&in);
 	top.root.size = 0;
+
+	/* A hash may have gained or lost its index since the plan. */
+	uint32_t planned = reader_u8(&in);
+	if (planned == 0 || planned > TREES_MAX || (planned != old.tree_count && type != VALUE_HASH))
+		return false;
+	top.tree_count = MAX(planned, old.tree_count);
+	top.has_expiry = type == VALUE_HASH && top.tree_count == TREES_MAX;
 	for (uint32_t i = 0; i < top.tree_count; i++) {
-		if (!rebase(&in, type, &old.nodes[i], &top.nodes[i]))
+		if (i < planned ? !rebase(&in, type, &old.nodes[i], &top.nodes[i])
+				: !carry_over(&old.nodes[i], &top.nodes[i]))
 			return false;
 	}
 	top.root.next_page = coll_read_number(&in);

@@ -16,11 +16,11 @@ void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes
 }
 
 /** Many parsers refuse a NUL in the name of a member. */
-static bool fields_are_names(struct slice hash)
+static bool fits_an_object(struct slice hash)
 {
 	struct coll_item item;
 	for (struct coll_iter it = coll_iter_of(VALUE_HASH, hash); coll_iter_next(&it, &item);) {
-		if (!utf8_is_valid(item.member) ||
+		if (item.expires_ms != 0 || !utf8_is_valid(item.member) ||
 		    (item.member.size > 0 && memchr(item.member.data, 0, item.member.size)))
 			return false;
 	}
@@ -50,6 +50,8 @@ static void write_pair(struct jsonw *w, enum value_type type, const struct coll_
 		jsonw_double(w, NULL, item->score);
 	else
 		jsonw_str(w, NULL, item->score < 0 ? "-inf" : "inf");
+	if (item->expires_ms != 0)
+		jsonw_u64(w, NULL, item->expires_ms);
 	jsonw_array_end(w);
 }
 
@@ -90,7 +92,7 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 		coll_json_write_bytes(w, name, value);
 		return;
 	}
-	if (type == VALUE_HASH && fields_are_names(value)) {
+	if (type == VALUE_HASH && fits_an_object(value)) {
 		write_object(w, name, value);
 		return;
 	}

@@ -2,7 +2,7 @@
 /**
  * A collection as JSON, as kvctl shows it and as exports hold it. cli/text/collection_text.h reads it back.
  *
- *   hash        {"field":"value"}, or [["field","value"]] if a field is not text
+ *   hash        {"field":"value"}, or [["field","value"]] if a field is not text or expires. Its time in ms then follows the value
  *   set, list   ["member"]
  *   sorted set  [["member",1.5]]; an infinite score is "inf" or "-inf"
  *   stream      [["1-0",["field","value"]]]; a last entry without fields keeps the ID of one that was removed.

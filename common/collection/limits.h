@@ -17,6 +17,8 @@
 #define COLL_HELD_ITEMS_MAX  (1u << 22)   /* that a command picks, collects, or removes one by one */
 #define COLL_HELD_SIZE_MAX   (256u << 20) /* their bytes */
 
+#define COLL_REAPED_MAX 256u /* expired fields that one write removes from a hash with pages */
+
 #define COLL_KEPT_BITS                                                                                             \
 	56u /* of a reply, which a record keeps for a retry. The integers of an array get equal parts */
 

@@ -15,7 +15,7 @@
 
 enum { RUN_ITEMS_MAX = 16 };
 
-/** Only a sorted set has the second tree, which holds the same items in ORDER_HASH. */
+/** The index of a sorted set has the same items in ORDER_HASH. That of a hash has the fields that expire, without their values. */
 enum { TREE_ITEMS, TREE_INDEX, TREES_MAX };
 
 struct coll_piece {
@@ -64,6 +64,7 @@ struct coll_top {
 	uint64_t serial; /* for the next item */
 	uint32_t weight; /* as stored: of its nodes; UINT32_MAX if a child has a debt */
 	uint32_t tree_count;
+	bool has_expiry; /* its second tree is the index of a hash */
 	struct coll_node nodes[TREES_MAX];
 };
 
@@ -111,7 +112,7 @@ MUST_USE bool coll_node_decode(struct reader *in, bool serials, struct coll_node
 /** Does not check the order of the items: a wrong one gives wrong answers, and no other harm. */
 MUST_USE bool coll_plain_decode(enum value_type type, struct slice value, struct coll_node *node);
 
-void coll_page_encode(const struct coll_node *node, uint64_t stamp, struct buf *out);
+void coll_page_encode(const struct coll_node *node, enum coll_order order, uint64_t stamp, struct buf *out);
 MUST_USE bool coll_page_decode(struct slice page, struct coll_node *node);
 
 /** Whether NODE, a page with STAMP, is what CHILD says. */
@@ -126,7 +127,7 @@ enum coll_status coll_page_take(struct slice page, const struct coll_child *chil
 
 void coll_top_release(struct coll_top *top);
 
-/** Computes the count and weight, and the size if that is 0. */
+/** Computes the counts and weight, and the size if that is 0. Leaves out an index that has neither items nor pages. */
 void coll_top_encode(const struct coll_top *top, struct buf *out);
 MUST_USE bool coll_top_decode(enum value_type type, struct slice value, struct coll_top *top);
 

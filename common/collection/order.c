@@ -22,6 +22,8 @@ struct coll_place coll_place_of(enum coll_order order, const struct coll_item *i
 	} else if (order == ORDER_SCORE) {
 		uint64_t bits = load_le64(&item->score);
 		prefix = bits & sign ? -bits : bits | sign; /* the same for both zeros */
+	} else if (order == ORDER_EXPIRY) {
+		prefix = item->expires_ms;
 	} else if (order == ORDER_MEMBER && item->member.size >= sizeof prefix) {
 		prefix = __builtin_bswap64(load_le64(item->member.data));
 	} else if (order == ORDER_MEMBER) {
@@ -119,7 +121,7 @@ bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_or
 			return false;
 		if (sort->encoded == 0)
 			coll_append_header(out, sort->count);
-		coll_append_item(out, type, item);
+		coll_append_to_value(out, 0, type, item);
 	}
 	return true;
 }

@@ -13,6 +13,7 @@ enum coll_order {
 	ORDER_MEMBER, /* a stream; a plain hash or set */
 	ORDER_HASH, /* a paged one, and the index of a sorted set: hash64 of the member, which gives scans a cursor */
 	ORDER_SCORE,
+	ORDER_EXPIRY, /* the index of a hash */
 };
 
 /** A place in an order. */
@@ -22,6 +23,13 @@ struct coll_place {
 };
 
 enum coll_order coll_order_of(enum value_type type, bool paged);
+
+/** That of the second tree of a sorted set or a hash. */
+static inline enum coll_order coll_index_order(enum value_type type)
+{
+	return type == VALUE_HASH ? ORDER_EXPIRY : ORDER_HASH;
+}
+
 struct coll_place coll_place_of(enum coll_order order, const struct coll_item *item);
 
 static inline bool coll_place_before(struct coll_place a, struct coll_place b)

@@ -11,7 +11,8 @@
 
 #include "collection/encoding.h"
 
-enum { COLL_FORMAT_ROOT = 2, COLL_FORMAT_PAGE = 3 };
+/** The last two are the root of a hash with an index by expiry (field_expiry.h), and a page of that index. */
+enum { COLL_FORMAT_ROOT = 2, COLL_FORMAT_PAGE = 3, COLL_FORMAT_EXPIRING_ROOT = 5, COLL_FORMAT_EXPIRY_PAGE = 6 };
 
 /** No page has this stamp. A repair asks with it for whatever is stored under a number. */
 enum { COLL_STAMP_ANY = 0 };
@@ -39,8 +40,15 @@ enum coll_status {
 	COLL_MALFORMED, /* a command replies with an error instead */
 };
 
+/** The fields of a hash that have an expiry, whether or not it has passed. Zeroed, there are none. */
+struct coll_expiring {
+	uint32_t count;
+	uint64_t first_ms, last_ms;
+};
+
 struct coll_root {
 	uint32_t count; /* of items */
+	struct coll_expiring expiring;
 	uint64_t tree;
 	uint64_t stamp;     /* of the last flush */
 	uint64_t next_page; /* above every page number so far */
@@ -50,7 +58,8 @@ struct coll_root {
 
 static inline bool coll_is_root(enum value_type type, struct slice value)
 {
-	return type != VALUE_STRING && value.size > 0 && value.data[0] == COLL_FORMAT_ROOT;
+	return type != VALUE_STRING && value.size > 0 &&
+	       (value.data[0] == COLL_FORMAT_ROOT || value.data[0] == COLL_FORMAT_EXPIRING_ROOT);
 }
 
 /** Reads the header, in constant time. False if VALUE is not a root. */

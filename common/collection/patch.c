@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/patch.h"
 
+#include "collection/field_expiry.h"
+
 static struct coll_entry *sorted_at(const struct coll_patch *patch, uint32_t index)
 {
 	return container_of(patch->sort.tuples[index].item, struct coll_entry, item);
@@ -32,7 +34,15 @@ static void find_member(struct coll_call *call, const struct coll_patch *patch, 
 	entry->item.score = entry->stored_score = item.score;
 	if (entry->stored && patch->view->paged)
 		entry->stored_size = (uint32_t)coll_item_size(patch->view->type, &item);
-	if (!coll_goes_on(call) || ((call->command->flags & COLL_WRITES) && patch->sort.count > 1))
+	entry->stored_expires_ms = item.expires_ms;
+	if (coll_item_has_expired(&item, call->now_ms)) {
+		entry->present = false;
+		return;
+	}
+	entry->item.expires_ms = item.expires_ms;
+
+	bool is_blind = (call->command->flags & COLL_WRITES) && patch->sort.count > 1 && !patch->keeps_values;
+	if (!coll_goes_on(call) || is_blind)
 		return;
 	item.member = slice_of(NULL, 0);
 	coll_tree_keep(coll_view_members(patch->view), &call->progress->arena, &item);
@@ -77,7 +87,15 @@ bool coll_entry_set(struct coll_entry *entry, struct slice value, double score)
 	bool is_new = !entry->present;
 	entry->item.value = value;
 	entry->item.score = score;
+	entry->item.expires_ms = 0;
 	entry->present = entry->changed = true;
+	return is_new;
+}
+
+bool coll_entry_set_field(struct coll_entry *entry, struct slice value, uint64_t expires_ms)
+{
+	bool is_new = coll_entry_set(entry, value, 0);
+	entry->item.expires_ms = expires_ms;
 	return is_new;
 }
 
@@ -87,6 +105,21 @@ bool coll_entry_remove(struct coll_entry *entry)
 	entry->changed |= was_there;
 	entry->present = false;
 	return was_there;
+}
+
+/** Moves the changed field E in the index of its hash. */
+static void store_expiry(struct coll_edits *edits, const struct coll_entry *e)
+{
+	const struct coll_item old = coll_expiry_entry(e->item.member, e->stored_expires_ms);
+	const struct coll_item next = coll_expiry_entry(e->item.member, e->present ? e->item.expires_ms : 0);
+	if (old.expires_ms == next.expires_ms)
+		return;
+
+	coll_view_allow_expiry(edits->view);
+	if (edits->view->paged && next.expires_ms != 0)
+		coll_edits_place(edits, TREE_INDEX, &next, /* inserts= */ true);
+	if (edits->view->paged && old.expires_ms != 0)
+		coll_edits_place(edits, TREE_INDEX, &old, /* inserts= */ false);
 }
 
 void coll_patch_store(struct coll_call *call, struct coll_patch *patch)
@@ -101,9 +134,10 @@ void coll_patch_store(struct coll_call *call, struct coll_patch *patch)
 		const struct coll_item old = {.member = e->item.member, .score = e->stored_score};
 		edits->freed_size += e->stored ? e->stored_size : 0;
 		if (coll_view_members(view)->order != ORDER_SCORE)
-			coll_edits_splice(edits, view->tree_count - 1,
+			coll_edits_splice(edits, (uint32_t)(coll_view_members(view) - view->trees),
 					  (struct coll_span){e->position, e->position + e->stored},
 					  e->present ? &e->item : NULL);
+		store_expiry(edits, e);
 		if (view->type == VALUE_ZSET && e->present)
 			coll_edits_place(edits, TREE_ITEMS, &e->item, /* inserts= */ true);
 		if (view->type == VALUE_ZSET && e->stored)

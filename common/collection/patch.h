@@ -11,14 +11,16 @@
 #include "collection/call.h"
 
 struct coll_entry {
-	struct coll_item item; /* read-only. A write that names several members does not see their stored values */
-	bool present;          /* read-only: after the changes so far */
+	struct coll_item
+		item; /* read-only. A write that names several sees their values only with `keeps_values` */
+	bool present; /* read-only: after the changes so far. A field that has expired is absent */
 	/* private */
 	bool stored, changed;
 	uint32_t position; /* as coll_view_find gives it */
 	uint32_t same;     /* the first entry with this member */
 	uint32_t stored_size;
 	double stored_score;
+	uint64_t stored_expires_ms;
 };
 
 /** Opens key number INDEX for the members in the arguments FIRST, FIRST + STEP and so on. The call owns the patch. */
@@ -30,6 +32,9 @@ struct coll_entry *coll_patch_entry(const struct coll_patch *patch, uint32_t arg
 
 /** VALUE is borrowed until the call ends. Returns true if the member is new. */
 bool coll_entry_set(struct coll_entry *entry, struct slice value, double score);
+
+/** The same for a field that expires at EXPIRES_MS, or never with 0. */
+bool coll_entry_set_field(struct coll_entry *entry, struct slice value, uint64_t expires_ms);
 
 /** Returns true if the member was there. */
 bool coll_entry_remove(struct coll_entry *entry);

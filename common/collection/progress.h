@@ -34,6 +34,7 @@ struct coll_listing {
 	bool picked;            /* the prefixes of those tuples are the positions in the tree */
 	struct coll_span span;
 	bool reverse;
+	uint32_t expired; /* items of the span that are yet to be left out */
 	uint32_t done;
 };
 
@@ -44,6 +45,7 @@ struct coll_patch {
 	struct coll_entry *entries; /* one for each argument */
 	struct coll_sort sort;      /* of those */
 	uint32_t found, listed;
+	bool keeps_values; /* the command may set this before it opens the patch: see struct coll_entry */
 };
 
 struct coll_progress {
@@ -60,6 +62,8 @@ struct coll_progress {
 	struct coll_sort tuples; /* items or positions that it has collected */
 	size_t tuples_size;      /* bytes of those items, or of a stream's changes */
 	struct hmap table;
+	struct coll_sort expired; /* positions (expired.h) */
+	uint32_t searched;        /* items, for those */
 
 	/* Its orders. */
 	struct coll_listing listing;

@@ -185,7 +185,7 @@ static void write_page(struct coll_rewrite *r, const struct coll_node *page, str
 		child.low = estate->low;
 	struct buf *bytes = add_write(r, child.number);
 	if (!coll_halted(&r->effort))
-		coll_page_encode(page, child.stamp, bytes);
+		coll_page_encode(page, r->order, child.stamp, bytes);
 	if (page->child_count == 0)
 		r->effort.spent += page->run_size / MAX(r->flush->page_size, COLL_PAGE_SIZE); /* a large item */
 	coll_node_add_child(made, &child);

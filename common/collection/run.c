@@ -36,6 +36,7 @@ static void end_call(struct coll_call *call)
 	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		coll_sort_release(&p->patches[i].sort);
 	coll_sort_release(&p->tuples);
+	coll_sort_release(&p->expired);
 	hmap_release(&p->table);
 	buf_release(&p->stored);
 	arena_release(&p->arena);
@@ -52,6 +53,7 @@ size_t coll_call_memory(const struct coll_call *call)
 	if (!p)
 		return size;
 	size += p->arena.used + p->stored.size + sort_memory(&p->tuples) + p->table.capacity * sizeof(void *);
+	size += sort_memory(&p->expired);
 	for (uint32_t i = 0; i < PATCHED_KEYS_MAX; i++)
 		size += sort_memory(&p->patches[i].sort);
 	for (uint32_t i = 0; i < p->changed_count; i++) {
@@ -96,9 +98,16 @@ static void reply(struct coll_call *call)
 		}
 		if (p->effort.missing)
 			continue;
-		coll_reply_item(call, l->type, l->shape, &item);
+		if (coll_item_has_expired(&item, call->now_ms))
+			l->expired--;
+		else
+			coll_reply_item(call, l->type, l->shape, &item);
 		l->done++;
 	}
+
+	/* The reply would not have as many items as its header says. */
+	if (coll_goes_on(call) && l->expired != 0)
+		p->effort.malformed = true;
 }
 
 static void fail_full(struct coll_call *call, const struct coll_changed *c)
@@ -156,11 +165,12 @@ static bool is_wasteful(const struct coll_view *view)
 	return view->arena.used > needed;
 }
 
-static void deliver(struct coll_call *call, const struct coll_changed *c)
+static void deliver(struct coll_call *call, struct coll_changed *c)
 {
-	const struct coll_view *view = c->edits.view;
+	struct coll_view *view = c->edits.view;
 	struct coll_key *key = c->key;
 	KV_ASSERT(key->made.size == 0);
+	c->emptied = c->emptied || !coll_view_is_alive(view, call->now_ms);
 	key->made_type = view->type;
 	key->made_count = c->emptied ? 0 : view->count;
 	if (key->draft && !c->emptied && !is_wasteful(view))

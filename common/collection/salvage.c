@@ -104,7 +104,7 @@ static struct salvage_page *load(struct salvage_work *w, uint64_t number, uint64
 	struct salvage_page *page = find(w, number);
 	if (!page)
 		w->parts->read(w->parts, &(struct coll_ref){w->top.root.tree, number, stamp}, &bytes);
-	if (bytes.size == 0)
+	if (bytes.size == 0 || bytes.data[0] == COLL_FORMAT_EXPIRY_PAGE)
 		return page;
 	struct coll_node node = {0};
 	if (!decode(w, arena_copy(&w->bytes, buf_slice(&bytes)), &node)) {
@@ -395,6 +395,12 @@ bool coll_salvage(struct coll_parts *parts, struct coll_salvage *ret)
 	*ret = (struct coll_salvage){.expected = w.top.root.count, .kept = sound ? w.top.root.count : 0};
 	if (!sound || is_whole(&w, &w.top.nodes[TREE_ITEMS]))
 		return !sound;
+
+	/* The index of a hash has no values. */
+	if (w.top.has_expiry) {
+		coll_node_release(&w.top.nodes[TREE_INDEX]);
+		w.top.tree_count = 1;
+	}
 	collect(&w);
 	uint32_t certain = build(&w, /* with_uncertain= */ false, &parts->salvaged);
 	ret->kept = build(&w, /* with_uncertain= */ true, &parts->salvaged);

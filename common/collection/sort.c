@@ -199,7 +199,8 @@ static bool look_up(struct coll_call *call, const struct sort_query *q, const st
 
 	struct coll_view *hash;
 	struct coll_item field;
-	if (!coll_open(call, index, VALUE_HASH, &hash) || !coll_view_find(hash, pattern->field, &position, &field))
+	if (!coll_open(call, index, VALUE_HASH, &hash) ||
+	    !coll_view_find(hash, pattern->field, &position, &field) || coll_item_has_expired(&field, call->now_ms))
 		return false;
 	*ret = field.value;
 	return coll_goes_on(call);

@@ -2,6 +2,7 @@
 #include "collection/view.h"
 
 #include "base/decimal.h"
+#include "collection/field_expiry.h"
 
 enum {
 	PASSES_MAX = 16, /* linear searches that cost about as much as building an index */
@@ -15,7 +16,7 @@ struct coll_view *coll_view_new(enum value_type type)
 	view->type = view->trees[TREE_ITEMS].type = view->trees[TREE_INDEX].type = type;
 	view->tree_count = 1;
 	view->trees[TREE_ITEMS].order = coll_order_of(type, /* paged= */ false);
-	view->trees[TREE_INDEX].order = ORDER_HASH;
+	view->trees[TREE_INDEX].order = coll_index_order(type);
 	view->arena = ARENA_INIT(SIZE_MAX);
 	return view;
 }
@@ -29,6 +30,7 @@ struct coll_view *coll_view_open(enum value_type type, struct slice value)
 	struct coll_view *view = coll_view_new(type);
 	view->count = (uint32_t)top.nodes->count;
 	view->paged = paged;
+	view->has_expiry = coll_has_expiry(type, value);
 	view->root = top.root;
 	view->serial = paged ? top.serial : view->count;
 	view->tree_count = paged ? top.tree_count : 1;
@@ -74,13 +76,27 @@ void coll_view_attach(struct coll_view *view, const struct coll_pages *pages, st
 	}
 }
 
+static bool has_expiring_item(const struct coll_node *hash)
+{
+	for (uint32_t i = 0; i < hash->piece_count; i++) {
+		struct reader in = coll_run_reader(&hash->pieces[i]);
+		for (uint32_t left = hash->pieces[i].count; left > 0; left--) {
+			if (coll_read_item(&in, VALUE_HASH).expires_ms != 0)
+				return true;
+		}
+	}
+	return false;
+}
+
 void coll_view_encode(const struct coll_view *view, struct buf *out)
 {
 	if (view->count == 0)
 		return;
 	CLEANUP(coll_top_release)
-	struct coll_top top = {
-		.root = view->root, .serial = view->serial, .tree_count = view->paged ? view->tree_count : 1};
+	struct coll_top top = {.root = view->root,
+			       .serial = view->serial,
+			       .tree_count = view->paged ? view->tree_count : 1,
+			       .has_expiry = view->has_expiry};
 	for (uint32_t i = 0; i < top.tree_count; i++) {
 		if (view->trees[i].child.number != 0)
 			coll_node_add_child(&top.nodes[i], &view->trees[i].child);
@@ -93,7 +109,10 @@ void coll_view_encode(const struct coll_view *view, struct buf *out)
 		coll_top_encode(&top, out);
 		return;
 	}
+	size_t start = out->size;
 	coll_append_header(out, view->count);
+	if (view->has_expiry && has_expiring_item(top.nodes))
+		out->data[start] = COLL_FORMAT_EXPIRING;
 	for (uint32_t i = 0; i < top.nodes->piece_count; i++)
 		buf_append(out, top.nodes->pieces[i].data, top.nodes->pieces[i].size);
 }
@@ -166,7 +185,7 @@ bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *posit
 enum coll_compactness coll_view_compactness(struct coll_view *view)
 {
 	enum { FIELDS_MAX = 512, INTEGERS_MAX = 512, MEMBERS_MAX = 128, STRING_SIZE_MAX = 64 };
-	if (view->paged)
+	if (view->paged || view->has_expiry)
 		return COMPACT_NOT;
 
 	bool is_small = view->count <= (view->type == VALUE_HASH ? FIELDS_MAX : MEMBERS_MAX);
@@ -179,6 +198,48 @@ enum coll_compactness coll_view_compactness(struct coll_view *view)
 	if (has_only_integers)
 		return COMPACT_INTEGERS;
 	return is_small ? COMPACT_SMALL : COMPACT_NOT;
+}
+
+void coll_view_allow_expiry(struct coll_view *view)
+{
+	KV_ASSERT(view->type == VALUE_HASH);
+	view->has_expiry = true;
+	if (view->paged)
+		view->tree_count = TREES_MAX;
+}
+
+uint32_t coll_view_expired(struct coll_view *view, uint64_t now_ms)
+{
+	const struct coll_expiring *e = &view->root.expiring;
+	if (!view->has_expiry || (view->paged && now_ms < e->first_ms))
+		return 0;
+	if (view->paged && now_ms >= e->last_ms)
+		return e->count;
+	if (view->paged)
+		return coll_tree_rank(&view->trees[TREE_INDEX], (struct coll_place){.prefix = now_ms + 1});
+
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < view->count; i++) {
+		const struct coll_item item = coll_tree_at(view->trees, i);
+		if (coll_item_has_expired(&item, now_ms))
+			count++;
+	}
+	return count;
+}
+
+bool coll_view_is_alive(struct coll_view *view, uint64_t now_ms)
+{
+	if (!view->has_expiry)
+		return view->count > 0;
+	if (view->paged)
+		return view->root.expiring.count < view->count || view->root.expiring.last_ms > now_ms;
+
+	for (uint32_t i = 0; i < view->count; i++) {
+		const struct coll_item item = coll_tree_at(view->trees, i);
+		if (!coll_item_has_expired(&item, now_ms))
+			return true;
+	}
+	return false;
 }
 
 struct coll_span coll_view_end(const struct coll_view *view, bool last, int64_t count)

@@ -12,6 +12,7 @@ struct coll_view {
 	enum value_type type;
 	uint32_t count;
 	bool paged;
+	bool has_expiry;       /* false: no field of it expires */
 	struct coll_root root; /* if paged */
 	uint64_t serial;       /* of the next item that is inserted */
 	uint32_t tree_count;   /* a plain sorted set gets its index only once that pays */
@@ -54,7 +55,7 @@ MUST_USE bool coll_view_expect(struct coll_view *view, uint32_t lookups);
 /** The tree in which members are looked up. */
 static inline struct coll_tree *coll_view_members(struct coll_view *view)
 {
-	return &view->trees[view->tree_count - 1];
+	return &view->trees[view->type == VALUE_ZSET ? view->tree_count - 1 : TREE_ITEMS];
 }
 
 /** Looks for MEMBER in that tree. Even if it is absent, *POSITION is its place, unless the tree is ordered by score. */
@@ -70,6 +71,15 @@ static inline struct coll_span coll_view_all(const struct coll_view *view)
 {
 	return (struct coll_span){0, view->count};
 }
+
+/** Prepares a hash for a field that expires. One with pages then has an index. */
+void coll_view_allow_expiry(struct coll_view *view);
+
+/** How many of its items have expired at NOW_MS. It may read a page of the index, and so halt the run. */
+uint32_t coll_view_expired(struct coll_view *view, uint64_t now_ms);
+
+/** False if it is empty or has lapsed. Reads no page. */
+bool coll_view_is_alive(struct coll_view *view, uint64_t now_ms);
 
 /** At most COUNT items, which is not negative, at one end. */
 struct coll_span coll_view_end(const struct coll_view *view, bool last, int64_t count);

@@ -294,6 +294,17 @@ bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_t
 	return true;
 }
 
+bool core_allows_field_expiry(const struct node_core *core)
+{
+	return core->map && core->map->desc.feature_level >= FEATURE_FIELD_EXPIRY;
+}
+
+bool core_may_have_lapsed(const struct node_core *core, const struct record *rec)
+{
+	return record_has_field_expiry(rec) &&
+	       record_has_lapsed(rec, core_clock(core) + hlc_from_ms(2 * (uint64_t)MAX_DRIFT_MS));
+}
+
 bool core_root_is_full(const struct node_core *core, size_t size)
 {
 	return size > MIN(FLUSH_FULL_PAGES * core_page_size(core), core->config.value_size_max / 2);

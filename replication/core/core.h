@@ -238,6 +238,15 @@ uint32_t core_collection_room(const struct node_core *core, uint32_t bucket);
 /** Applies limits.value_size to the untrusted VALUE, or to each item of a plain collection that will get pages. */
 bool core_value_fits(const struct node_core *core, uint32_t bucket, enum value_type type, struct slice value);
 
+#define FIELD_EXPIRY_LEVEL_TEXT                                                                                    \
+	"this needs feature level 13, at which the fields of a hash can expire; upgrade every node, then run "     \
+	"'kvctl upgrade finalize'"
+
+bool core_allows_field_expiry(const struct node_core *core);
+
+/** True if REC is a hash that has lapsed by the clock of any node, or is about to. */
+bool core_may_have_lapsed(const struct node_core *core, const struct record *rec);
+
 /** True if writers wait for the flush of a value of SIZE. */
 bool core_root_is_full(const struct node_core *core, size_t size);
 

@@ -30,10 +30,12 @@ struct expiry_partition {
 struct expiry_key {
 	struct hmap_node node;
 	struct iheap_item item;
-	uint64_t expires_ms;
+	uint64_t expires_ms; /* of the key, or when its fields are to be reaped */
 	uint32_t bucket, value_size;
 	uint16_t partition, leaf, size;
 	bool tried;
+	bool for_fields;
+	bool is_reaping; /* a read of it is in flight */
 	uint8_t bytes[];
 };
 
@@ -121,6 +123,8 @@ static bool has_quota(const struct node_core *core, uint32_t number)
 
 static bool is_wanted(const struct node_core *core, const struct disk_key *key, const struct record *rec)
 {
+	if (record_has_field_expiry(rec))
+		return true;
 	if (rec->tombstone || rec->expires_ms == 0 || txn_record_is(key->bucket, key->key))
 		return false;
 	if (rec->value_size >= EXPIRY_VALUE_MIN || coll_is_root(rec->type, rec->value) ||
@@ -137,21 +141,47 @@ static size_t room_for(uint64_t due_ms, uint64_t now_ms)
 	return EXPIRY_KEYS_SIZE_MAX / 4 * quarters;
 }
 
+/** Gives K the time and the size of REC. */
+static void describe(struct expiry_key *k, const struct record *rec)
+{
+	uint64_t field_ms = record_field_expiry_ms(rec), reap_ms = field_ms + EXPIRY_GATHER_MS;
+	k->for_fields = field_ms != 0 && (rec->expires_ms == 0 || reap_ms < rec->expires_ms);
+	k->expires_ms = k->for_fields ? reap_ms : rec->expires_ms;
+	k->value_size = rec->value_size;
+}
+
+static bool has_earlier_replica(const struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	for (int i = row_position(&row, core->self); i-- > 0;) {
+		if (detector_is_reachable(core, row.nodes[i]))
+			return true;
+	}
+	return false;
+}
+
+/** When this replica reads K. Many fields take many ballots, which it leaves to an earlier replica while new values arrive. */
+static uint64_t due_ms_of(const struct node_core *core, const struct expiry_key *k, uint64_t now_ms)
+{
+	bool yields = k->for_fields && k->expires_ms < now_ms && has_earlier_replica(core, k->partition);
+	return turn_ms(core, k->partition, yields ? now_ms : k->expires_ms);
+}
+
 static void schedule(struct node_core *core, const struct disk_key *key, const struct record *rec)
 {
 	struct expiry_schedule *e = &core->feed->expiry;
-	uint64_t now_ms = hlc_ms(detector_time(core)), due_ms = turn_ms(core, key->partition, rec->expires_ms);
+	struct expiry_key head = {.bucket = key->bucket,
+				  .partition = key->partition,
+				  .leaf = key->leaf,
+				  .size = (uint16_t)key->key.size};
+	describe(&head, rec);
+	uint64_t now_ms = hlc_ms(detector_time(core)), due_ms = due_ms_of(core, &head, now_ms);
 	if (e->keys_size >= room_for(due_ms, now_ms)) {
 		set_due(core, key->partition, key->leaf, MAX(due_ms, now_ms + EXPIRY_AGAIN_MS));
 		return;
 	}
 	struct expiry_key *k = xmalloc(sizeof *k + key->key.size);
-	*k = (struct expiry_key){.expires_ms = rec->expires_ms,
-				 .bucket = key->bucket,
-				 .value_size = rec->value_size,
-				 .partition = key->partition,
-				 .leaf = key->leaf,
-				 .size = (uint16_t)key->key.size};
+	*k = head;
 	memcpy(k->bytes, key->key.data, k->size);
 	e->keys_size += sizeof *k + k->size;
 	hmap_add(&e->keys, &k->node, hash_of(key));
@@ -164,6 +194,13 @@ void expiry_stored(struct node_core *core, const struct stored_change *change)
 	expired_bytes_stored(core, change);
 
 	struct expiry_key *known = find_key(e, change->key);
+	if (known && known->is_reaping) {
+		known->tried = !is_wanted(core, change->key, change->after);
+		if (!known->tried)
+			describe(known, change->after);
+		return;
+	}
+
 	if (known)
 		forget_key(e, known);
 	if (e->of && is_wanted(core, change->key, change->after))
@@ -260,22 +297,23 @@ static void on_expired(struct node_core *core, void *owner, const struct due_vis
 {
 	bool wanted = is_wanted(core, v->key, v->rec) && !MUTANT(feedoldttl);
 	/* A purge may succeed where writing a tombstone does not. */
-	if (!wanted || v->postponed)
+	bool has_ended = v->rec->expires_ms != 0 && v->rec->expires_ms <= visit_time_ms(core);
+	if (has_ended && (!wanted || v->postponed))
 		due_walk_add(core, v, due_purge_time(v->rec));
 	if (!wanted) {
 		lazy_tombstones_note(core->feed->expiry.lapsed, v->key->partition, due_purge_time(v->rec).ms);
 		return;
 	}
 
-	if (has_quota(core, v->key->bucket) && !isolation_has_quorum(core, v->key->partition)) {
+	if (has_ended && has_quota(core, v->key->bucket) && !isolation_has_quorum(core, v->key->partition)) {
 		count_expired(core, v);
 		return;
 	}
 
 	uint64_t now_ms = visit_time_ms(core);
-	due_walk_add(
-		core, v,
-		(struct due_time){DUE_EXPIRY, now_ms + EXPIRY_AGAIN_MS + backoff_ms(v->rec->expires_ms, now_ms)});
+	due_walk_add(core, v,
+		     (struct due_time){DUE_EXPIRY,
+				       now_ms + EXPIRY_AGAIN_MS + backoff_ms(due_expiry_ms(v->rec), now_ms)});
 	if (!find_key(&core->feed->expiry, v->key))
 		schedule(core, v->key, v->rec);
 }
@@ -400,6 +438,31 @@ static void on_read(struct node_core *core, const struct op *op, bool complete)
 		start_due(core);
 }
 
+/** If the key has been stored meanwhile, it is due again as that value says. */
+static void on_reaped(struct node_core *core, const struct op *op, bool complete)
+{
+	struct expiry_schedule *e = &core->feed->expiry;
+	struct expiry_key *k = find_key(e, &(struct disk_key){.bucket = op->bucket, .key = blob_slice(op->key)});
+	if (k && k->is_reaping) {
+		k->is_reaping = false;
+		if (!k->tried)
+			iheap_set(&e->keys_due, &k->item, due_ms_of(core, k, hlc_ms(core_clock(core))));
+	}
+	on_read(core, op, complete);
+}
+
+/** False if no read has started. A standby gets the removal of fields from its source. */
+static bool start_read(struct node_core *core, struct expiry_key *k)
+{
+	struct expiry_schedule *e = &core->feed->expiry;
+	const struct slice key = slice_of(k->bytes, k->size);
+	if (!k->for_fields)
+		return op_stabilize(core, k->bucket, key, /* every= */ false, on_read, e);
+
+	k->is_reaping = !core->catalog->standby.active && op_reap(core, k->bucket, key, on_reaped, e);
+	return k->is_reaping;
+}
+
 /** If this replica is behind with its own keys, so is the first one of K, most likely. Reading K too would make their ballots collide. */
 static bool leaves_to_first(const struct node_core *core, const struct expiry_key *k, uint64_t now_ms)
 {
@@ -412,6 +475,10 @@ static bool leaves_to_first(const struct node_core *core, const struct expiry_ke
 static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms)
 {
 	struct expiry_schedule *e = &core->feed->expiry;
+	if (k->is_reaping) {
+		iheap_set(&e->keys_due, &k->item, now_ms + EXPIRY_AGAIN_MS);
+		return;
+	}
 	if (k->tried || position_in(core, k->partition) < 0) {
 		set_due(core, k->partition, k->leaf, now_ms + backoff_ms(k->expires_ms, now_ms));
 		forget_key(e, k);
@@ -426,7 +493,7 @@ static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms
 	e->paced_ms = MIN(MAX(e->paced_ms, now_ms - core->config.tick_us / USEC_PER_MSEC), now_ms) + EXPIRY_PACE_MS;
 	k->tried = true;
 	iheap_set(&e->keys_due, &k->item, now_ms + EXPIRY_AGAIN_MS);
-	if (op_stabilize(core, k->bucket, slice_of(k->bytes, k->size), /* every= */ false, on_read, e)) {
+	if (start_read(core, k)) {
 		e->reads++;
 		e->read_size += k->value_size;
 	}

@@ -10,6 +10,9 @@
  * visit finds the tombstone. Where that index is not complete, the earliest time of each leaf stands in for it: a leaf that is due is
  * scanned, and after a start the hash trees show which leaves have TTLs.
  *
+ * A hash whose fields expire is due with the first of them. Its read then reaps some (op_reap), and the value that this stores is scheduled
+ * like any other. A key has one such read in flight.
+ *
  * The replicas of a key take turns by their position in the row, so normally only the first one reads. A read that fails is
  * repeated later. Clients queue behind the reads in flight, so these are few at first, and more the later the keys are.
  * While a key with a quota has no quorum, it is not read, but counted (index/expired_bytes.h). The core owns all memory here.
@@ -25,6 +28,7 @@
 #define EXPIRY_PACE_MS   4u    /* one may start so often anyway, for slow disks and distant regions */
 
 #define EXPIRY_LAG_MS    100u /* until a row is visited: a key that was in the heap has its tombstone by then */
+#define EXPIRY_GATHER_MS 100u /* until a field is reaped, with those that have expired meanwhile */
 #define EXPIRY_WALKS_MAX 8u   /* of the due index at a time */
 
 struct expiry_walk {
@@ -70,7 +74,7 @@ void expiry_survey(struct node_core *core);
 /** core->catalog is another snapshot. */
 void expiry_set_catalog(struct node_core *core);
 
-/** The replica stores a record, and that or the one before it has a TTL. */
+/** The replica stores a record, and that or the one before it has a TTL, or fields with one. */
 void expiry_stored(struct node_core *core, const struct stored_change *change);
 
 void expiry_tick(struct node_core *core);

@@ -17,6 +17,7 @@ struct prune_tally {
 	bool is_known;        /* otherwise the rows must be counted */
 	uint64_t rows;        /* the partition has no more, but for its `rows_added` */
 	uint64_t stored_rows; /* 0: no tally is stored */
+	uint64_t field_rows;  /* of hashes whose fields expire, by the last walk. The trees do not count those */
 	uint32_t drops;       /* so many buckets were dropped before the last count */
 };
 
@@ -59,10 +60,10 @@ static bool can_be_pruned(struct node_core *core, uint16_t partition)
 }
 
 /** The records that need a row. Locks are left out, since they do not last. */
-static uint64_t mortals_of(const struct node_core *core, uint16_t partition)
+static uint64_t mortals_of(const struct node_core *core, const struct prune_tally *t, uint16_t partition)
 {
 	struct due_mortals mortals = due_mortals_of(core, partition);
-	return mortals.ttls + mortals.tombstones;
+	return mortals.ttls + mortals.tombstones + t->field_rows;
 }
 
 static uint32_t drops_so_far(const struct node_core *core)
@@ -167,7 +168,8 @@ static void walk_page(struct node_core *core, struct pruner *p)
 					   .until_ms = job->end_ms[kind] - 1,
 					   .reviews = true,
 					   .paused = on_walked,
-					   .owner = p};
+					   .owner = p,
+					   .field_rows = &p->tallies[p->at].field_rows};
 	job->end_ms[kind] = 0;
 	p->awaits_disk = true;
 	job->walk = due_walk_start(core, &plan);
@@ -183,11 +185,13 @@ static void end_count(struct node_core *core, struct pruner *p)
 	t->drops = p->job.drops;
 	store_tally(core, p);
 
-	if (COVER_IF(t->rows > PRUNE_WALK_RATIO * mortals_of(core, (uint16_t)p->at), due_pruned) &&
-	    !MUTANT(duestale))
+	if (COVER_IF(t->rows > PRUNE_WALK_RATIO * mortals_of(core, t, (uint16_t)p->at), due_pruned) &&
+	    !MUTANT(duestale)) {
+		t->field_rows = 0;
 		p->job.phase = PRUNE_WALKING;
-	else
+	} else {
 		next_partition(core, p);
+	}
 }
 
 static void count_row(struct node_core *core, struct prune_job *job, const struct disk_key *row)
@@ -258,7 +262,7 @@ static bool needs_count(const struct node_core *core, const struct prune_tally *
 	if (t->drops != drops_so_far(core))
 		return true;
 
-	return t->rows > PRUNE_COUNT_RATIO * mortals_of(core, partition);
+	return t->rows > PRUNE_COUNT_RATIO * mortals_of(core, t, partition);
 }
 
 static void look(struct node_core *core, struct pruner *p)

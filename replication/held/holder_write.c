@@ -231,8 +231,9 @@ static void serve_update(const struct holder_key *key, const struct write *w, co
 	CLEANUP(write_effect_release) struct write_effect e = {0};
 	const struct write_context context = {.now_ms = hlc_ms(detector_time(key->core)),
 					      .value_size_max = key->core->config.value_size_max};
-	if (!held_value_merges(key->value.type, key->value.bytes)) {
-		refuse(key, KV_UNAVAILABLE, HELD_UNFIT_TEXT);
+	uint32_t flags = write_command_flags(w);
+	if (!held_value_merges(key->value.type, key->value.bytes) || (flags & COLL_FIELD_EXPIRY)) {
+		refuse(key, KV_UNAVAILABLE, held_unfit_text(key->value.type, key->value.bytes, flags));
 		return;
 	}
 	if (!write_apply(w, key->value.exists ? key->shown : NULL, &context, &e)) {
@@ -257,12 +258,12 @@ static void serve_update(const struct holder_key *key, const struct write *w, co
 		v = key->value;
 	else if (!e.tombstone)
 		v = (struct held_value){true, e.type, blob_slice(e.value), e.expires_ms};
-	const struct held_change change = held_change_of(held_action_of(w->update.action, write_command_flags(w)),
-							 command, &key->value, &v, &notes);
+	const struct held_change change =
+		held_change_of(held_action_of(w->update.action, flags), command, &key->value, &v, &notes);
 	if (held_value_merges(v.type, v.bytes))
 		hold(key, &change, &v, origin_after(key, r), /* only_checks= */ false);
 	else
-		refuse(key, KV_UNAVAILABLE, HELD_UNFIT_TEXT);
+		refuse(key, KV_UNAVAILABLE, held_unfit_text(v.type, v.bytes, flags));
 }
 
 static void serve_write(const struct holder_key *key, const struct msg *m)

@@ -214,13 +214,22 @@ struct due_time due_purge_time(const struct record *rec)
 	return (struct due_time){DUE_PURGE, end == DUE_NEVER ? DUE_NEVER : hlc_ms(end)};
 }
 
+uint64_t due_expiry_ms(const struct record *rec)
+{
+	uint64_t own_ms = rec->expires_ms != 0 ? rec->expires_ms : DUE_NEVER,
+		 field_ms = record_field_expiry_ms(rec);
+	return field_ms != 0 ? MIN(own_ms, field_ms) : own_ms;
+}
+
 struct due_time due_time_of(const struct disk_key *key, const struct record *rec)
 {
 	/* Nothing writes a tombstone for the record of a transaction. */
 	if (rec->tombstone || txn_record_is(key->bucket, key->key))
 		return due_purge_time(rec);
-	uint64_t expires_ms = rec->intent ? record_committed(rec).expires_ms : rec->expires_ms;
-	return (struct due_time){DUE_EXPIRY, expires_ms != 0 ? expires_ms : DUE_NEVER};
+	if (!rec->intent)
+		return (struct due_time){DUE_EXPIRY, due_expiry_ms(rec)};
+	const struct record committed = record_committed(rec);
+	return (struct due_time){DUE_EXPIRY, due_expiry_ms(&committed)};
 }
 
 bool due_is_unfinished(const struct disk_key *key, const struct record *rec)
@@ -341,7 +350,7 @@ static void put_times(struct node_core *core, const struct due_change *c, struct
 /** True for a value without a TTL or a lock, and for an absent key. */
 static bool is_timeless(const struct record *rec)
 {
-	return !rec->tombstone && !rec->intent && rec->expires_ms == 0;
+	return !rec->tombstone && !rec->intent && rec->expires_ms == 0 && !record_has_field_expiry(rec);
 }
 
 void due_put(struct node_core *core, const struct disk_key *key, const struct record *before,

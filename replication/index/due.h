@@ -7,6 +7,8 @@
  * rescheduling). A value that has expired may have a postponed row or a PURGE row instead. TTLs with jitter often get shorter, so
  * the row of a shortened TTL is rounded down and remembered, which covers the following ones.
  *
+ * The first expiry of a field counts as the TTL of its hash, unless the hash's own is earlier.
+ *
  * A write that ends a TTL removes the row where it most likely is. The record does not tell the row of a TTL that has changed, so that
  * one may stay behind, and gc/prune.h keeps such rows few.
  *
@@ -111,6 +113,9 @@ hlc_t due_end_of(const struct record *rec);
 
 /** The PURGE row that REC gets once it has ended. */
 struct due_time due_purge_time(const struct record *rec);
+
+/** When the unlocked REC or a field of it expires; DUE_NEVER: never. */
+uint64_t due_expiry_ms(const struct record *rec);
 
 /** The latest row that will do for REC at KEY. A locked record needs its value for this. */
 struct due_time due_time_of(const struct disk_key *key, const struct record *rec);

@@ -17,7 +17,15 @@ bool held_value_equal(const struct held_value *a, const struct held_value *b)
 
 bool held_value_merges(enum value_type type, struct slice bytes)
 {
-	return type == VALUE_STRING || ((type == VALUE_HASH || type == VALUE_SET) && !coll_is_root(type, bytes));
+	if (type != VALUE_HASH && type != VALUE_SET)
+		return type == VALUE_STRING;
+	return !coll_is_root(type, bytes) && !coll_has_expiry(type, bytes);
+}
+
+const char *held_unfit_text(enum value_type type, struct slice bytes, uint32_t command_flags)
+{
+	return coll_has_expiry(type, bytes) || (command_flags & COLL_FIELD_EXPIRY) ? HELD_FIELD_EXPIRY_TEXT
+										   : HELD_UNFIT_TEXT;
 }
 
 enum held_action held_action_of(enum update_action action, uint32_t command_flags)

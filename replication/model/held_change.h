@@ -35,7 +35,14 @@ bool held_value_equal(const struct held_value *a, const struct held_value *b);
 	"the node cannot reach a quorum, which a change of a list, stream, sorted set or large collection needs "  \
 	"even at level available; send it again later, or to another node"
 
-/** True for a string, and for a hash or set without pages. */
+#define HELD_FIELD_EXPIRY_TEXT                                                                                     \
+	"the node cannot reach a quorum, which this command, and any change of a hash whose fields expire, needs " \
+	"even at level available; send it again later, or to another node"
+
+/** Why a key with this value, or a command with these flags, cannot be held. Static storage. */
+const char *held_unfit_text(enum value_type type, struct slice bytes, uint32_t command_flags);
+
+/** True for a string, and for a hash or set that has neither pages nor fields that expire. */
 bool held_value_merges(enum value_type type, struct slice bytes);
 
 /** The kinds of single writes. HELD_BLIND is a plain put or delete. */

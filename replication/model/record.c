@@ -122,6 +122,14 @@ uint32_t record_value_size(struct slice bytes)
 	return (uint32_t)(bytes.size - head);
 }
 
+bool record_bytes_have_field_expiry(struct slice bytes)
+{
+	if (type_in(bytes) != VALUE_HASH)
+		return false;
+	uint32_t size = record_value_size(bytes);
+	return coll_has_expiry(VALUE_HASH, slice_of(bytes.data + bytes.size - size, size));
+}
+
 struct blob *record_head(const struct blob *record, uint32_t value_size)
 {
 	KV_ASSERT(record->size >= RECORD_HEADER_SIZE + value_size);

@@ -24,6 +24,7 @@
 
 #include "base/blob.h"
 #include "base/buf.h"
+#include "collection/field_expiry.h"
 #include "replication/model/version.h"
 
 #define RECORD_FORMAT       1u
@@ -110,10 +111,46 @@ void record_lineage_shorten(struct record *r, uint32_t kept);
 /** True if VER is the record's own version or in its lineage. */
 bool record_has_ancestor(const struct record *r, struct version ver);
 
-/** True if the record's time to live has ended at NOW on the cluster's clock. */
-static inline bool record_expired(const struct record *r, hlc_t now)
+/**
+ * True if R is an unlocked hash with fields that expire. Only its value says when, and whether it has lapsed
+ * (collection/field_expiry.h). So a replica never keeps such a record without its value, and sends that unasked when the end is near.
+ */
+static inline bool record_has_field_expiry(const struct record *r)
+{
+	return !r->intent && coll_has_expiry(r->type, r->value);
+}
+
+/** The same, locked or not, for BYTES which record_encode made. */
+bool record_bytes_have_field_expiry(struct slice bytes);
+
+/** When the first of those fields expires; 0 if there is none. */
+static inline uint64_t record_field_expiry_ms(const struct record *r)
+{
+	return record_has_field_expiry(r) ? coll_first_expiry_ms(r->type, r->value) : 0;
+}
+
+/** R's `expires_ms`, or the time at which it has lapsed, if that is earlier and no later than NOW. */
+static inline uint64_t record_expiry_ms(const struct record *r, hlc_t now)
+{
+	uint64_t lapse_ms = record_has_field_expiry(r) ? coll_lapse_ms(r->type, r->value, hlc_ms(now)) : 0;
+	return lapse_ms != 0 && (r->expires_ms == 0 || lapse_ms < r->expires_ms) ? lapse_ms : r->expires_ms;
+}
+
+/** True if the record's own time to live has ended at NOW on the cluster's clock. */
+static inline bool record_ttl_has_ended(const struct record *r, hlc_t now)
 {
 	return r->expires_ms != 0 && hlc_from_ms(r->expires_ms) <= now;
+}
+
+/** True if R is a hash whose fields have all expired at NOW. */
+static inline bool record_has_lapsed(const struct record *r, hlc_t now)
+{
+	return record_has_field_expiry(r) && coll_lapse_ms(r->type, r->value, hlc_ms(now)) != 0;
+}
+
+static inline bool record_expired(const struct record *r, hlc_t now)
+{
+	return record_ttl_has_ended(r, now) || record_has_lapsed(r, now);
 }
 
 /** True if a reader at NOW sees no value: absent, deleted or expired. */

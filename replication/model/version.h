@@ -68,6 +68,15 @@ static inline struct version version_of_flush(struct version org)
 	return (struct version){.hlc = org.hlc, .id = org.id + VERSION_FLUSH_STEP};
 }
 
+/**
+ * The origin after COUNT expired fields were reaped. It displaces no held write either, but watches and conditions see a change.
+ * The count determines the value, so rival ballots give no two values the same origin. The ID stays apart from that of an expiry.
+ */
+static inline struct version version_of_reaping(struct version org, uint32_t count)
+{
+	return (struct version){.hlc = org.hlc, .id = org.id + MIN(2 * (uint64_t)count, UINT64_MAX - org.id)};
+}
+
 /** ORG as it was before any flush. */
 static inline struct version version_of_write(struct version org)
 {

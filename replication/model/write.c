@@ -117,6 +117,12 @@ enum kv_status write_check_type(enum update_action action, enum value_type type,
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
+bool write_needs_field_expiry(enum update_action action, enum value_type type, struct slice operand)
+{
+	return action == UPDATE_COLLECTION ? (coll_operand_flags(operand) & COLL_FIELD_EXPIRY) != 0
+					   : coll_has_expiry(type, operand);
+}
+
 static bool sets_root(const struct write *w) { return coll_is_root(w->type, blob_slice(w->value)); }
 
 bool write_needs_value(const struct write *w)

@@ -83,6 +83,9 @@ const char *write_update_flaw(const struct msg_request *r);
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
 				const char **ret_text);
 
+/** True if such a write, which has no flaw, needs FEATURE_FIELD_EXPIRY. */
+bool write_needs_field_expiry(enum update_action action, enum value_type type, struct slice operand);
+
 /** What the request R with OPCODE does to the value; 0 if it writes nothing. */
 enum update_action write_action(uint16_t opcode, const struct msg_request *r);
 

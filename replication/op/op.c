@@ -676,7 +676,7 @@ void op_linger(struct node_core *core, struct op *op)
 enum op_sight op_judge(const struct node_core *core, const struct op *op)
 {
 	const struct record *m = &op->best.rec;
-	bool by_estimate = m->expires_ms != 0 && op->level != LEVEL_STRONG;
+	bool by_estimate = (m->expires_ms != 0 || record_has_field_expiry(m)) && op->level != LEVEL_STRONG;
 	if (record_hidden(m, by_estimate ? detector_time(core) : op->asked_hlc) ||
 	    version_at_most(m->ver, op->drop_max))
 		return SIGHT_HIDDEN;
@@ -762,7 +762,7 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 		m->result.value_hash = rec->value_hash;
 		m->result.expires_ms = rec->expires_ms;
 	} else if (op->read.for_feed && !was_forgotten && !rec->tombstone) {
-		m->result.expires_ms = rec->expires_ms;
+		m->result.expires_ms = record_expiry_ms(rec, core_clock(core));
 	}
 	op_answer(core, op, m);
 }

@@ -58,6 +58,7 @@ enum op_purpose {
 	FOR_REPAIR,         /* op_repair, op_probe_strongly, op_expire */
 	FOR_STABILITY,      /* op_stabilize */
 	FOR_RENEWAL,        /* op_stabilize, where a weak copy needs a new version */
+	FOR_REAPING,        /* op_reap */
 	FOR_HAND_OVER,      /* op_hand_over */
 	FOR_EVENTUAL_WRITE, /* op_finish_eventual */
 };
@@ -486,6 +487,12 @@ MUST_USE bool op_stabilize_for_region(struct node_core *core, uint32_t bucket, s
  * is called once, perhaps within this call. False, and DONE is never called, if too much is in flight.
  */
 MUST_USE bool op_expire(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner);
+
+/**
+ * As op_expire, for a hash of which fields have probably expired. Its ballot removes the earliest of them, unless the key is locked or
+ * awaits a flush. DONE is never called within this call.
+ */
+MUST_USE bool op_reap(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner);
 
 /**
  * For a node that is no replica of the key any more and still has REC, which a strong operation wrote: asks a majority for their versions. Where

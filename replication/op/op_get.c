@@ -272,6 +272,10 @@ static void get_read(struct node_core *core, struct op *op)
 		op_free(core, op);
 		return;
 	}
+	if (op_is_for(op, FOR_REAPING)) {
+		op_update_identity(core, op);
+		return;
+	}
 	op->holders = 0;
 	op->read.read_us = core->now.mono_us;
 	op->read.known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);

@@ -2,6 +2,7 @@
 /*
  * Reads for nobody in particular: they bring replicas in step, or make a record stable.
  */
+#include "collection/operand.h"
 #include "replication/core/room.h"
 #include "replication/op/op.h"
 
@@ -80,6 +81,24 @@ bool op_expire(struct node_core *core, uint32_t bucket, struct slice key, op_don
 	if (op)
 		op_update_identity(core, op);
 	return op != NULL;
+}
+
+bool op_reap(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner)
+{
+	struct op_task task = {.purpose = FOR_REAPING, .done = done, .owner = owner};
+	struct op *op = start_soon(core, bucket, key, task, /* rec= */ NULL, /* value_in= */ NULL);
+	if (!op)
+		return false;
+
+	/* The time is fixed, so that it needs the same pages after it has loaded them. */
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	const struct coll_call call = {
+		.command = coll_command_find(slice_str("hreap")), .argc = 2, .seed = hlc_ms(core_clock(core))};
+	coll_operand_encode(&call, &operand);
+	op->write = (struct write){.update = {.action = UPDATE_COLLECTION, .keep_ttl = true},
+				   .value = blob_new(buf_slice(&operand))};
+	KV_ASSERT(op->write.value);
+	return true;
 }
 
 struct op *op_finish_eventual(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec,

@@ -131,6 +131,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	/* So does the get find a write that this record hides. */
 	rec.weak |= want->raw && rescue_may_be_hidden(core, row->key.bucket, row->key.key, op->started_us);
 	rec = record_committed(&rec);
+	rec.expires_ms = record_expiry_ms(&rec, core_clock(core));
 	if (!want->raw && record_hidden(&rec, detector_time(core)))
 		return true;
 	items[(*count)++] = (struct scan_item){

@@ -210,6 +210,7 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 		/* So does the get find a write that this record hides. */
 		rec.weak |= rescue_may_be_hidden(core, key->bucket, key->key, l->started_us);
 		rec = record_committed(&rec);
+		rec.expires_ms = record_expiry_ms(&rec, core_clock(core));
 		if (!version_is_none(rec.ver) && show == SHOW_LISTED)
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
 	}

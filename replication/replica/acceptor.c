@@ -241,7 +241,7 @@ enum acceptor_verdict acceptor_push(const struct key_state *k, const struct part
 /** Nobody sees a value in REC from FLOOR on: deleted, or its time to live has ended by then. */
 static bool is_over(const struct record *rec, struct version floor)
 {
-	return rec->tombstone || record_expired(rec, floor.hlc);
+	return rec->tombstone || record_ttl_has_ended(rec, floor.hlc);
 }
 
 bool acceptor_may_drop(const struct msg_replica_reply *told, struct version ver, struct version floor)

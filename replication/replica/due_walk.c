@@ -106,6 +106,9 @@ static void judge(struct node_core *core, const struct walk_row *row, const stru
 	const struct due_time needed = due_time_of(key, rec);
 	enum row_fate fate = fate_of(row, &visit, needed);
 
+	if (plan->field_rows && fate != ROW_GOES && rec->expires_ms == 0 && record_has_field_expiry(rec))
+		++*plan->field_rows;
+
 	/* Writes are durable in order, so those of the visit come before the row's removal. */
 	if (plan->visit && (fate == ROW_STAYS || fate == ROW_EXPIRES))
 		plan->visit(core, plan->owner, &visit);

@@ -36,6 +36,7 @@ struct due_walk_plan {
 	/** The page is through. No row behind it is before NEXT_MS. MORE: due_walk_on may follow. */
 	void (*paused)(struct node_core *core, void *owner, bool more, uint64_t next_ms);
 	void *owner;
+	uint64_t *field_rows; /* optional: counts the rows that stay only for the fields of a hash */
 };
 
 /** Begins with the first page, of at most DUE_ROWS rows as all are. Never NULL. */

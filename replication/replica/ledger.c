@@ -58,6 +58,11 @@ static bool is_lost(const struct record *loser, const struct record *winner)
 	if (winner->tombstone)
 		return false;
 
+	/* It is the same write, less some fields that have expired. */
+	if (loser->type == VALUE_HASH && loser->org.hlc == winner->org.hlc &&
+	    version_id_is_raised(winner->org, loser->org))
+		return false;
+
 	return !version_is_none(loser->ver) && !loser->strong && version_less(loser->org, winner->org) &&
 	       !same_content(loser, winner) && !is_sequel(loser, winner);
 }

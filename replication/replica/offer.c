@@ -58,6 +58,8 @@ enum offer_outcome offer_make(struct node_core *core, uint16_t leaf, struct msg_
 
 	struct slice head = blob_slice(known.bytes);
 	uint32_t value_size = known.bytes ? record_value_size(head) : 0;
+	if (value_size > 0 && record_bytes_have_field_expiry(head))
+		return OFFER_NONE;
 	head.size -= value_size;
 	if (head.size > OFFER_HEAD_SIZE_MAX)
 		return OFFER_NONE;

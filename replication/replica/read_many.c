@@ -139,7 +139,7 @@ static enum kv_status find_copy(struct node_core *core, node_id from, const stru
 	if (MUTANT(batchlocked))
 		*rec = record_committed(rec);
 
-	if (rec->weak)
+	if (rec->weak || core_may_have_lapsed(core, rec))
 		return KV_NOT_READY;
 	return rec->intent && !MUTANT(batchlocked) ? KV_CONFLICT : KV_OK;
 }

@@ -71,11 +71,11 @@ void record_cache_set_partitions(struct record_cache *c, uint32_t partitions)
 	c->lives = xcalloc(partitions, sizeof c->lives[0]);
 }
 
-/** Leaves the value out, or the entry altogether if there is none. */
+/** Leaves the value out, or the entry altogether if there is none or the head is of no use. */
 static void shorten(struct record_cache *c, struct cached *e)
 {
 	uint32_t value_size = e->record ? record_value_size(blob_slice(e->record)) : 0;
-	if (value_size == 0 || !cached_holds(c, e)) {
+	if (value_size == 0 || !cached_holds(c, e) || record_bytes_have_field_expiry(blob_slice(e->record))) {
 		drop(c, e);
 		return;
 	}

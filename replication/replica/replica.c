@@ -281,10 +281,10 @@ static bool wants_value(const struct msg_replica *req, const struct record *rec)
 	return req->want_value && (req->value_max == 0 || rec->value_size <= req->value_max);
 }
 
-/** A record goes out whole only where its value is wanted. */
-static void trim_value(const struct msg_replica *req, struct msg_replica_reply *ret)
+/** A record goes out whole only where its value is wanted, or shows that it has expired. */
+static void trim_value(const struct node_core *core, const struct msg_replica *req, struct msg_replica_reply *ret)
 {
-	if (wants_value(req, &ret->record))
+	if (wants_value(req, &ret->record) || core_may_have_lapsed(core, &ret->record))
 		return;
 
 	bool is_too_long = req->lineage_max != 0 && ret->record.lin_count > req->lineage_max;
@@ -372,7 +372,7 @@ static bool serve_cached(struct node_core *core, struct cached *place, node_id f
 	if (cached->record)
 		record_reread(blob_slice(cached->record), cached->left_out, &k.rec);
 	acceptor_read(&k, slots_floors(core->slots, r->partition), &m.answer);
-	trim_value(r, &m.answer);
+	trim_value(core, r, &m.answer);
 	core->stats.record_cache_hits++;
 	struct served times = served_now(core, req, arrived_us, core->now.mono_us);
 	answer_now(core, from, &times, &m, cached->record);
@@ -407,7 +407,7 @@ static bool serve_rescued(struct node_core *core, const struct slot *slot, node_
 	m.answer.answer = ANSWER_RECORD;
 	m.answer.record = saved->rec;
 	m.answer.record.weak = true;
-	trim_value(&req->replica, &m.answer);
+	trim_value(core, &req->replica, &m.answer);
 
 	struct served times = served_now(core, req, arrived_us, taken_us);
 	answer_now(core, from, &times, &m, saved->bytes);
@@ -441,7 +441,7 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 	}
 	if (req->opcode == OP_PUSH && m.answer.answer == ANSWER_OLD)
 		ledger_push_refused(core, slot, &req->replica);
-	trim_value(&req->replica, &m.answer);
+	trim_value(core, &req->replica, &m.answer);
 	m.answer.offer_missed = req->replica.offer.missed;
 	core->stats.replica_rejects += m.answer.answer == ANSWER_REJECT;
 	struct served times = served_now(core, req, arrived_us, taken_us);

@@ -165,6 +165,11 @@ void slots_forget_records(struct slots *s)
 /** The value is on disk; what it takes is worth more than a read that may never come. */
 static void leave_value_out(struct slot *slot)
 {
+	if (record_has_field_expiry(&slot->key_state.rec)) {
+		slot_forget_record(slot);
+		return;
+	}
+
 	uint32_t value_size = slot->key_state.rec.value_size;
 	struct blob *head = record_head(slot->bytes, value_size);
 	blob_unref(slot->bytes);

@@ -96,8 +96,11 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 				 (int)MIN(s->key.size, (size_t)KEY_QUOTED_MAX), (const char *)s->key.data,
 				 s->value.size - s->update.match_size, core->config.value_size_max);
 	const char *text;
-	enum kv_status status = write_check_type(
-		s->update.action, s->type, slice_of(s->value.data, s->value.size - s->update.match_size), &text);
+	const struct slice operand = slice_of(s->value.data, s->value.size - s->update.match_size);
+	if (s->kind == STEP_UPDATE && !core_allows_field_expiry(core) &&
+	    write_needs_field_expiry(s->update.action, s->type, operand))
+		return error_set(err, KV_UNSUPPORTED, FIELD_EXPIRY_LEVEL_TEXT);
+	enum kv_status status = write_check_type(s->update.action, s->type, operand, &text);
 	if (status != KV_OK)
 		return error_set(err, status, "%s", text);
 	return check_bucket(core, s->bucket, writes, err);

@@ -81,6 +81,7 @@ struct conn {
 	node_id peer;                     /* of a peer: its index, NODE_NONE before it has one */
 	uint64_t life;                    /* of a peer with an index: its incarnation, as HELLO said; 0 before */
 	struct msg_hello *claim;          /* of a peer: the owner's, who frees it when told that it is closed */
+	bool knows_field_expiry;          /* read-only: its HELLO has FEATURE_FIELD_EXPIRY */
 	struct caller *caller;            /* of a native client after HELLO; the owner's, like claim */
 	struct auth_wait *auth_wait;      /* the same, while its password is checked */
 	struct client *client;            /* the owner's; NULL for a peer, and before a native HELLO */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reading half of a connection: from bytes to checked, decoded messages. */
 #include "base/clock.h"
+#include "base/feature.h"
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
@@ -87,6 +88,7 @@ static void take_hello(struct conn *c, const struct msg *msg)
 		return;
 	}
 	c->flow.wants_pings = feature_level_of(msg->hello.features) >= FLOW_PINGS_LEVEL;
+	c->knows_field_expiry = feature_level_of(msg->hello.features) >= FEATURE_FIELD_EXPIRY;
 	conn_open(c);
 }
 

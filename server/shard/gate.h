@@ -53,6 +53,7 @@ static inline struct node_origin gate_enter(struct shard *s, const struct conn *
 		.shard = s->index, .conn = c ? c->handle : 0, .id = m->id, .opcode = m->opcode};
 	origin.client = c ? c->client->id : 0;
 	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
+	origin.knows_field_expiry = !c || c->knows_field_expiry;
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
 		origin.room = m->request.local.room;
 		origin.may_repeat = !request_writes(m);

@@ -12,6 +12,7 @@ server_sources += files(
   'handoff_log.c',
   'intake.c',
   'leaf_tour.c',
+  'live_fields.c',
   'memory_bound.c',
   'node.c',
   'node_disk.c',

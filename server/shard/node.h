@@ -40,6 +40,7 @@ struct node_origin {
 	uint64_t client;          /* its ID in clients.h; 0: none */
 	uint16_t opcode;
 	bool untyped;               /* the client does not understand types (proto/untyped.h) */
+	bool knows_field_expiry;    /* it can read the times of a hash's fields (live_fields.h) */
 	bool is_unchosen;           /* the request is strong although it has not asked for that (policy_resolve) */
 	bool may_repeat;            /* it only reads, so a reply that finds no memory can be dropped */
 	uint32_t room;              /* msg_local.room */

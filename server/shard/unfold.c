@@ -9,8 +9,10 @@
 #include "replication/core/page_loss.h"
 #include "replication/model/page_limits.h"
 #include "replication/op/op_limits.h"
+#include "replication/peers/detector.h"
 #include "replication/txn/command.h"
 #include "schema/stored.h"
+#include "server/shard/live_fields.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/parcel.h"
 #include "server/shard/shard.h"
@@ -78,7 +80,13 @@ void unfolds_release(struct shard *s)
 
 static void finish(struct shard *s, const struct node_origin *origin, const struct msg *reply)
 {
-	shard_reply(s, origin, reply);
+	if (!origin->waiter && live_fields_are_needed(reply)) {
+		CLEANUP(live_fields_release) struct live_fields live;
+		live_fields_init(&live, reply, hlc_ms(detector_time(s->node.core)), origin->knows_field_expiry);
+		shard_reply(s, origin, &live.reply);
+	} else {
+		shard_reply(s, origin, reply);
+	}
 	if (origin->unfold)
 		unfold_free(origin->unfold);
 }
@@ -306,6 +314,7 @@ static void begin_work(struct unfold_job *j, const struct msg *reply)
 				       .result = &j->reply.result,
 				       .lost = &j->lost,
 				       .pages = &j->pages,
+				       .now_ms = hlc_ms(detector_time(j->shard->node.core)),
 				       .size_max = j->shard->conns.config.value_size_max,
 				       .gathers = j->failures > 0};
 	run(j);

@@ -145,6 +145,7 @@ static enum unfold_status refuse_value(struct unfold_work *w, struct slice key, 
 static enum unfold_status run_call(struct unfold_work *w)
 {
 	w->call.size_max = w->size_max;
+	w->call.now_ms = w->now_ms;
 	w->call.out = &w->out;
 	w->call.effort = COLL_EFFORT;
 	enum coll_status status = coll_run(&w->call);

@@ -29,6 +29,7 @@ struct unfold_work {
 	struct msg *request;
 	struct msg_result *result; /* in the end it points into the work */
 	struct page_set *pages;
+	uint64_t now_ms;
 	uint32_t size_max;
 	const struct buf *lost; /* the IDs of trees that lack a page, as u64: a listing omits their values */
 	bool gathers;           /* pin all pages before the work begins, so that no flush can spoil it */

@@ -4,14 +4,12 @@
 usage: load_redis.py KVCTL KVD      (TAP on stdout)
 """
 
-import contextlib
 import gzip
 import json
 import os
 import shutil
 import socket
 import sys
-import threading
 
 from helpers.claims import claim
 from helpers.cluster import Cluster, contains, equal, run_tests
@@ -183,57 +181,6 @@ def a_dry_run_names_what_kvd_would_refuse(c, *_):
         equal(c.json('scan', '--bucket', '10'), [])
 
 
-@contextlib.contextmanager
-def with_field_ttls(address, database):
-    """Yields the address of a relay whose INFO says, as Redis 7.4 would, that a hash of DATABASE has field TTLs."""
-    start = b'db%d:keys=1,' % database
-    plain, marked = start + b'expires=0,avg_ttl=0', start + b'subexpiry=1,other=0'  # of one length
-
-    def carry(source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(2**20):
-                target.sendall(data.replace(plain, marked))
-            target.shutdown(socket.SHUT_RDWR)
-
-    def serve():
-        with contextlib.suppress(OSError):
-            while True:
-                ends = relay.accept()[0], socket.create_connection(address)
-                for pair in ends, ends[::-1]:
-                    threading.Thread(target=carry, args=pair, daemon=True).start()
-    with socket.create_server(('127.0.0.1', 0)) as relay:
-        threading.Thread(target=serve, daemon=True).start()
-        yield f'127.0.0.1:{relay.getsockname()[1]}'
-
-
-def field_ttls_count_only_in_the_databases_that_are_copied(c, *_):
-    with redis_server(c) as (source, _), with_field_ttls(source.socket.getpeername(), 12) as address:
-        source.pipeline([['SELECT', 11], ['HSET', 'lasting', 'a', 1], ['SELECT', 12], ['HSET', 'brief', 'a', 1]])
-        equal(c.json('load', f'redis://{address}/11', '--dry-run')['refused'], [])
-        equal(refused(c, f'redis://{address}/12', 'type'), {'hashes whose fields expire'})
-
-        code, _, talk = c.run('load', f'redis://{address}/12')
-        contains(talk, '--lossy')
-        equal((code, c.json('scan', '--bucket', '12')), (11, []))
-        equal(c.json('load', f'redis://{address}/12', '--lossy')['records'], 1)
-        equal(c.json('load', f'redis://{address}/11')['records'], 1)
-
-
-def what_a_copy_leaves_behind_makes_it_fail(c, *_):
-    # Without INFO, a server that knows HPTTL may have fields that expire. Here another command takes that name.
-    renamed = '--rename-command', 'TOUCH', 'HPTTL'
-    with redis_server(c) as (source, _):
-        knows_it = 'unknown command' not in str(source('HPTTL'))
-    with redis_server(c, *(() if knows_it else renamed)) as (source, address):
-        source.pipeline([['ACL', 'SETUSER', 'reader', 'on', 'nopass', '~*', '+@read'], ['SET', 'plain', 1]])
-        words = 'load', f'redis://reader:x@{address}', '--bucket', '13'
-        equal(c.run(*words)[0], 0)
-        source('HSET', 'hash', 'a', 1)
-        code, _, talk = c.run(*words)
-        contains(talk, 'fields of hashes may expire')
-        equal((code, c.run(*words, '--lossy')[0]), (10, 0))
-
-
 def the_dry_run_agrees_with_the_redis_port(c, *_):
     """Sends both servers each command of Redis that is not for operators."""
     operators = 'acl', 'memory', 'latency', 'module', 'slowlog'
@@ -279,8 +226,6 @@ def main(kvctl, kvd):
                           a_replica_that_has_not_synced_is_not_taken_for_empty,
                           other_databases_are_named_or_copied, tls_checks_both_certificates,
                           a_dump_is_read_by_a_private_server, a_dry_run_names_what_kvd_would_refuse,
-                          field_ttls_count_only_in_the_databases_that_are_copied,
-                          what_a_copy_leaves_behind_makes_it_fail,
                           the_dry_run_agrees_with_the_redis_port,
                           errors_say_what_to_do_and_do_not_show_the_password], c, source, address)
 

@@ -5,6 +5,7 @@ collection_driver = executable('collection_driver', 'collection_driver.c', inclu
   dependencies: [client_shared_dep, collection_dep, base_dep, threads_dep], install: false)
 
 python_tests += {
+  'field_expiry': {'args': [files('field_expiry.py'), kvctl, kvd]},
   'large_collections': {'args': [files('large_collections.py'), kvctl, kvd, collection_driver]},
   'lost_pages': {'args': [files('lost_pages.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'page_upkeep': {'args': [files('page_upkeep.py'), kvctl, kvd]},

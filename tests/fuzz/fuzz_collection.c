@@ -6,11 +6,12 @@
  */
 #include "base/decimal.h"
 #include "collection/builder.h"
+#include "collection/field_expiry.h"
 #include "collection/operand.h"
 #include "collection/stream_control.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { WORDS_MAX = 32, SIZE_LIMIT = 200 };
+enum { WORDS_MAX = 32, SIZE_LIMIT = 200, NOW_MS = 100 };
 
 static void check_rebuilt(enum value_type type, struct slice value)
 {
@@ -21,6 +22,13 @@ static void check_rebuilt(enum value_type type, struct slice value)
 		coll_builder_add(&builder, &item);
 	coll_builder_finish(&builder, &rebuilt);
 	KV_ASSERT(slice_equal(buf_slice(&rebuilt), value));
+}
+
+static void check_live_fields(struct slice hash)
+{
+	CLEANUP(buf_release) struct buf live = BUF_INIT;
+	if (coll_live_fields(hash, NOW_MS, /* keeps_times= */ hash.size % 2, &live))
+		KV_ASSERT(coll_flaw(VALUE_HASH, hash) || !coll_flaw(VALUE_HASH, buf_slice(&live)));
 }
 
 static void check_reply(struct slice reply)
@@ -74,6 +82,7 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 				 .argv = argv,
 				 .resp3 = held.value.size % 2 != argc % 2,
 				 .seed = held.value.size,
+				 .now_ms = held.type == VALUE_HASH ? NOW_MS : 0,
 				 .size_max = SIZE_LIMIT,
 				 .keys = keys,
 				 .out = &reply};
@@ -127,6 +136,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	bool is_valid = held.type == VALUE_STRING || !coll_flaw(held.type, held.value);
 	if (is_valid && held.type != VALUE_STRING)
 		check_rebuilt(held.type, held.value);
+	if (held.type == VALUE_HASH && !coll_is_root(held.type, held.value))
+		check_live_fields(held.value);
 	struct slice argv[WORDS_MAX] = {0};
 	uint32_t argc = 0;
 	for (const uint8_t *word = data, *at = data; at <= end && argc < WORDS_MAX; at++) {
@@ -210,6 +221,13 @@ static const char *const commands[] = {
 	"object encoding k",
 	"sortwith 2 k a 1 alpha by *->a limit 1 2 get # get *",
 	"sortinto - 1 k 0 desc by nosort",
+	"hpexpire k 5 gt fields 2 b c",
+	"hsetex k fnx px 5 fields 2 b x d y",
+	"hgetex k persist fields 2 c c",
+	"hgetdel k fields 2 a c",
+	"hpttl k fields 3 a b c",
+	"hreap fields",
+	"hload k fields x 7",
 	"xload k 0123456789abcdef "};
 
 static enum value_type type_of(const char *command)
@@ -233,10 +251,12 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type_of(commands[index]));
 	for (uint32_t i = 0; i < 3; i++) {
 		uint8_t id[STREAM_ID_SIZE];
-		struct coll_item item = {slice_of(&"abc"[i], 1), slice_str("12"), i};
+		struct coll_item item = {.member = slice_of(&"abc"[i], 1), .value = slice_str("12"), .score = i};
 		if (builder.type == VALUE_STREAM)
-			item = (struct coll_item){stream_id_member((struct stream_id){i + 1, 0}, id),
-						  slice_of("\1\2\0\0\0\1f\1v", 9), 0};
+			item = (struct coll_item){.member = stream_id_member((struct stream_id){i + 1, 0}, id),
+						  .value = slice_of("\1\2\0\0\0\1f\1v", 9)};
+		if (builder.type == VALUE_HASH && strstr(commands[index], "fields"))
+			item.expires_ms = (uint64_t)i * NOW_MS;
 		coll_builder_add(&builder, &item);
 	}
 	struct stream_control control = {STREAM_COUNTERS, slice_str("g"), slice_str("c"), {1, 0}, .count = 3};

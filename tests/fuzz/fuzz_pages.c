@@ -8,14 +8,18 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/paged.h"
 
-enum { PAGES_MAX = 64, WORDS_MAX = 8, RUNS_MAX = 8, SMALL_PAGE = 64 };
+enum { PAGES_MAX = 64, WORDS_MAX = 8, RUNS_MAX = 8, SMALL_PAGE = 64, NOW_MS = 8 };
 
-static const char *const commands[VALUE_TYPE_COUNT][8][WORDS_MAX] = {
+static const char *const commands[VALUE_TYPE_COUNT][10][WORDS_MAX] = {
 	[VALUE_HASH] = {{"hset", "a", "3", "x", "new", "y"},
 			{"hdel", "a", "1", "20"},
 			{"hgetall", "a"},
 			{"hscan", "a", "99"},
-			{"hrandfield", "a", "-5"}},
+			{"hrandfield", "a", "-5"},
+			{"hpexpire", "a", "5", "fields", "2", "12", "36"},
+			{"hpersist", "a", "fields", "1", "9"},
+			{"hlen", "a"},
+			{"hreap", "a"}},
 	[VALUE_SET] = {{"sadd", "a", "3", "new"},
 		       {"spop", "a", "5"},
 		       {"sinterstore", "a", "b", "c"},
@@ -71,6 +75,8 @@ static void check_command(const char *const *words, struct coll_key key)
 	struct slice argv[WORDS_MAX] = {0};
 	struct coll_key keys[] = {key, key, key};
 	struct coll_call call = {.argv = argv,
+				 .seed = key.type == VALUE_HASH ? NOW_MS : 0,
+				 .now_ms = key.type == VALUE_HASH ? NOW_MS : 0,
 				 .size_max = 1000,
 				 .keys = keys,
 				 .out = &reply,
@@ -157,13 +163,16 @@ static void append(struct buf *out, const struct buf *bytes)
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-	static const char *const adds[] = {"hset a", "sadd a", "zadd a", "rpush a", "xadd a *"};
+	static const char *const adds[] = {"hset a", "sadd a", "zadd a", "rpush a", "xadd a *", "hload a"};
 	CLEANUP(coll_flush_release) struct coll_flush flush = {0};
 	PAGED(p, SMALL_PAGE);
 	if (index >= 2 * ARRAY_SIZE(adds))
 		return false;
 	for (int left = index % 2 ? 36 : 12; left > 0; left--) {
-		paged_run(&p, "%s %d %d", adds[index / 2], left, 40 - left);
+		if (index / 2 == ARRAY_SIZE(adds) - 1)
+			paged_run(&p, "%s %d x %d", adds[index / 2], left, left % 5 ? left : 0);
+		else
+			paged_run(&p, "%s %d %d", adds[index / 2], left, 40 - left);
 		if (left > 3)
 			paged_settle(&p);
 	}

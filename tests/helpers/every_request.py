@@ -35,6 +35,10 @@ ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 
              'randomkey': [''], 'sort': ['k', 'k BY l* STORE l'], 'object': ['ENCODING k'],
              'georadius': ['k 1 1 1 m', 'k 1 1 1 m STORE l'], 'geosearch': ['k FROMLONLAT 1 1 BYRADIUS 1 m'],
              'bitop': ['OR k l'], 'bitfield': ['k INCRBY u8 0 1'],
+             **dict.fromkeys(('hexpire', 'hpexpire', 'hexpireat', 'hpexpireat'), ['k 1 FIELDS 1 1']),
+             **dict.fromkeys(('httl', 'hpttl', 'hexpiretime', 'hpexpiretime', 'hpersist', 'hgetdel'),
+                             ['k FIELDS 1 1']),
+             'hsetex': ['k EX 100 FIELDS 1 1 1'], 'hgetex': ['k EX 100 FIELDS 1 1'],
              'lmove': ['k l LEFT LEFT'], 'lmpop': ['1 k LEFT'], 'zmpop': ['1 k MIN'],
              **dict.fromkeys(('sintercard', 'zdiff', 'zinter', 'zintercard', 'zunion'), ['2 k l']),
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}

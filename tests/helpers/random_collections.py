@@ -7,6 +7,7 @@ MEMBERS = ['a', 'b', 'c', 'ab', 'B', '1', '10', '-2', 'nx', b'\x00\xff\r\n', 'lo
 SCORES = ['0', '1', '1', '2', '-3', '0.1', '1.5', '1e3', '1e-300', '1e308', 'inf', '+inf', '-inf', 2**53]
 # Valkey also refuses '0x10', and ' 1' as the end of a range. kvd takes them, as Redis does.
 NOT_SCORES = ['', '1 ', 'nan', 'x', '1e999', '1e-999', '(', '((1']
+NOT_TIMES = [-1, 'x', '1.5', '']
 INDEXES = [0, 0, 1, 2, 3, 5, 100, -1, -1, -2, -4, -100, 2**63 - 1, -2**63 + 1]
 COUNTS = [0, 1, 1, 2, 3, 100, -1, 2**63 - 1]
 PATTERNS = ['*', 'a*', '?', '[a-b]*', '*0']
@@ -89,6 +90,32 @@ class Collections:
             lambda: ['HRANDFIELD', key, *self.picks('WITHVALUES')],
             lambda: ['HSCAN', key, *self.scan()]])()
 
+    def fields(self, draw):
+        """Valkey 9.1.0 takes any word for FIELDS in some commands, and later releases do not."""
+        each = [draw() for _ in range(self.random.randint(1, 4))]
+        count = self.mostly([len(each)], [0, -1, 'x', len(each) + 1, 2**63 - 1])
+        return [self.pick(['FIELDS', 'fields']), count, *[word for words in each for word in words]]
+
+    def on_field_expiry(self):
+        """The two servers read their clocks at different moments, so a time from now is only 0 or invalid."""
+        key, named = self.key('h'), self.fields(lambda: [self.member()])
+        times = {'EXAT': self.mostly([2**32, 2**32 + 1, 2**32 + 2, 1], NOT_TIMES + [2**62]),
+                 'PXAT': self.mostly([2**42, 2**42 + 499, 2**42 + 500, 2**62, 0], NOT_TIMES),
+                 'EX': self.pick([0, *NOT_TIMES, 2**62]), 'PX': self.pick([0, *NOT_TIMES, 2**63 - 1])}
+        expiry = [[unit, times[unit]] for unit in ('EXAT', 'PXAT', 'PXAT', self.pick(['EX', 'PX']))]
+        name, unit = self.pick([('HEXPIREAT', 'EXAT'), ('HPEXPIREAT', 'PXAT')] * 3 +
+                               [('HEXPIRE', 'EX'), ('HPEXPIRE', 'PX')])
+        pairs = self.fields(lambda: [self.member(), self.integer()])
+        return self.pick([
+            lambda: [name, key, times[unit], *self.maybe(['NX'], ['xx'], ['GT'], ['LT'], ['FNX']), *named],
+            lambda: [name, key, times[unit], *self.pick([[], ['GT'], ['LT']]), *named],
+            lambda: ['HSETEX', key, *self.maybe(['NX'], ['XX'], ['FNX'], ['fxx'], ['KEEPTTL'], *expiry), *pairs],
+            lambda: ['HSETEX', key, *self.pick(expiry), *pairs],
+            lambda: ['HGETEX', key, *self.maybe(['PERSIST'], ['KEEPTTL'], ['EX'], *expiry), *named],
+            lambda: [self.pick(['HPERSIST', 'HGETDEL']), key, *named],
+            lambda: [self.pick(['HEXPIRETIME', 'HPEXPIRETIME']), key, *named],
+            lambda: [self.pick(['HTTL', 'HPTTL']), key, *self.fields(lambda: ['absent'])]])()
+
     def on_set(self):
         key = self.key('s')
         return self.pick([
@@ -161,7 +188,8 @@ class Collections:
             self.combination, self.combination])()
 
     def draw(self):
-        return self.pick([self.on_hash, self.on_set, self.on_list, self.on_range, self.on_sorted_set])()
+        return self.pick([self.on_hash, self.on_field_expiry, self.on_set, self.on_list, self.on_range,
+                          self.on_sorted_set])()
 
 
 def unsigned_zeros(reply):

@@ -130,7 +130,11 @@ const char *paged_run(struct paged *p, const char *format, ...)
 	int size = vasprintf(&line, format, args);
 	va_end(args);
 	KV_ASSERT(size > 0);
-	struct coll_call call = {.seed = p->seed++, .size_max = p->size_max, .effort = p->effort, .out = &p->reply};
+	struct coll_call call = {.seed = p->seed++,
+				 .now_ms = p->now_ms,
+				 .size_max = p->size_max,
+				 .effort = p->effort,
+				 .out = &p->reply};
 	for (const char *at = line, *end = line + size; at < end; call.argc++) {
 		const char *space = memchr(at, ' ', (size_t)(end - at));
 		struct slice word = slice_of(at, (size_t)((space ? space : end) - at));

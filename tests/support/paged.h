@@ -15,6 +15,7 @@ struct paged_page {
 struct paged {
 	/* Settings. */
 	uint32_t page_size, budget, effort, size_max;
+	uint64_t now_ms;
 	bool cold;   /* every call starts without pages */
 	bool drafts; /* commands use `draft` */
 

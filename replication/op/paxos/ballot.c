@@ -258,6 +258,16 @@ void update_fill_same(const struct op *op, const struct record *m, struct record
 	r->intent = m->intent;
 }
 
+static void update_fill_reaped(const struct op *op, const struct record *m, struct record *r)
+{
+	update_fill_same(op, m, r);
+	KV_ASSERT(!r->tombstone && !r->intent && op->paxos.reaped > 0);
+	r->org = version_of_reaping(m->org, op->paxos.reaped);
+	r->value = blob_slice(op->paxos.made);
+	r->value_size = (uint32_t)r->value.size;
+	r->value_hash = hash64(r->value);
+}
+
 void update_note_attempt(struct node_core *core, struct op *op, const struct write_effect *c,
 			 struct version version)
 {
@@ -459,6 +469,9 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_fill_same(op, &op->task.record->rec, r);
 		life_note(r, LIFE_FOUND_NOTHING, /* manner= */ 0);
 		core_lend_value(core, req, op->task.record->value);
+	} else if (kind == ACCEPT_REAPED) {
+		update_fill_reaped(op, m, r);
+		core_lend_value(core, req, op->paxos.made);
 	} else {
 		update_fill_same(op, m, r);
 		core_lend_value(core, req, op->best.value);
@@ -543,7 +556,7 @@ static void update_done(struct node_core *core, struct op *op)
 		op_land_accepted(core, op);
 		return;
 	}
-	if (op->paxos.accept_kind == ACCEPT_IDENTITY) {
+	if (op->paxos.accept_kind == ACCEPT_IDENTITY || op->paxos.accept_kind == ACCEPT_REAPED) {
 		if (update_is_expired(op, &op->best.rec))
 			op_unlist(core, op, origin_of_gone(op, &op->best.rec));
 		update_answer_read(core, op);
@@ -609,7 +622,7 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 		return false;
 	/* Only a quorum's clocks can say whether a value has expired. A blind write replaces it either way. */
 	bool is_blind = op->opcode != OP_REWRITE && write_is_blind(&op->write);
-	if (base->expires_ms != 0 && (!is_blind || record_expired(base, core_clock(core))))
+	if ((base->expires_ms != 0 && !is_blind) || record_expired(base, core_clock(core)))
 		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
 	bool rewrites = op->opcode == OP_REWRITE;

@@ -7,6 +7,7 @@
  * ever sent, that record is first written anew at the ballot, so that the attempt cannot come back below it; and if the
  * request may be at work elsewhere, the failure is written as its outcome.
  */
+#include "base/decimal.h"
 #include "base/mutant.h"
 #include "replication/core/room.h"
 #include "replication/op/local.h"
@@ -354,6 +355,56 @@ static bool update_may_leave(const struct node_core *core, const struct op *op, 
 	       !op->task.renews;
 }
 
+/** The number of fields that the effect E of op_reap has removed. */
+static uint32_t update_count_reaped(const struct write_effect *e)
+{
+	enum { FRAMING_SIZE = sizeof ":\r\n" - 1 };
+	int64_t count;
+	if (e->status != KV_OK || e->tombstone)
+		return 0;
+
+	const struct slice reply = write_returned(e);
+	bool is_number = decimal_parse(slice_of(reply.data + 1, reply.size - FRAMING_SIZE), &count);
+	KV_ASSERT(is_number);
+	return (uint32_t)count;
+}
+
+/** True if the read OP goes on to remove expired fields of M. If it fails to, it is a read like any other. */
+static bool update_reaps(struct node_core *core, struct op *op, const struct record *m)
+{
+	if (!op_is_for(op, FOR_REAPING) || !record_has_field_expiry(m) || update_is_expired(op, m))
+		return false;
+
+	/* Each removal makes a root larger. */
+	if (coll_is_root(m->type, m->value) && core_awaits_flush(core, op->bucket, m->type, m->value)) {
+		op->paxos.unflushed = m->value_size;
+		return false;
+	}
+
+	struct write_effect e;
+	const struct write_context context = {.now_ms = hlc_ms(op->asked_hlc),
+					      .value_size_max = core->config.value_size_max,
+					      .pages = update_pages(core, op, m)};
+	if (!write_apply(&op->write, m, &context, &e))
+		return false;
+	if (e.lacks_pages) {
+		core->hooks.lacks_pages(core, op, m);
+		return true;
+	}
+
+	op->paxos.reaped = update_count_reaped(&e);
+	blob_unref(op->paxos.made);
+	op->paxos.made = TAKE_PTR(e.value);
+	write_effect_release(&e);
+	if (op->paxos.reaped == 0)
+		return false;
+
+	const struct slice left = blob_slice(op->paxos.made);
+	op->paxos.unflushed = core_flush_is_due(core, m->type, left) ? (uint32_t)left.size : 0;
+	update_accept(core, op, m, ACCEPT_REAPED, NULL);
+	return true;
+}
+
 static void update_read(struct node_core *core, struct op *op, const struct record *m)
 {
 	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
@@ -364,7 +415,7 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 		update_accept(core, op, m, ACCEPT_EVENTUAL, NULL);
 	else if (dropped && !op_is_for(op, FOR_RENEWAL))
 		update_answer_read(core, op);
-	else if (!update_has_value(core, op, m))
+	else if (!update_has_value(core, op, m) || update_reaps(core, op, m))
 		return;
 	else if (update_may_leave(core, op, m))
 		update_answer_read(core, op);

@@ -16,6 +16,7 @@ enum accept_kind {
 	ACCEPT_MINE,     /* the operation's own value */
 	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
 	ACCEPT_IDENTITY, /* the record as it is, for a read */
+	ACCEPT_REAPED,   /* the same without some fields that have expired, in `made` */
 	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
 	ACCEPT_LANDING,  /* a write with ACKS_ANY, under its own origin */
 	ACCEPT_REWRITE,  /* what a transaction's command makes of the record */
@@ -43,6 +44,7 @@ struct paxos_state {
 	bool unlisted;            /* REWRITE: it builds on a lock that has added no index row */
 	bool yielded;             /* it has waited for a distant rival (fairness.h) */
 	bool promised;            /* a quorum has promised at least once */
+	uint32_t reaped;          /* ACCEPT_REAPED: so many fields */
 	struct blob *made;        /* owned: the new value */
 	struct blob *reply;       /* owned: of the command on a collection that was evaluated last */
 	uint64_t result;          /* of the attempt in flight, as its record keeps it */

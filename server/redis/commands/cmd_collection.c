@@ -54,6 +54,8 @@ static void run_on_value(struct resp_call *call, const struct msg_result *result
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct coll_key key = {.exists = result->status == KV_OK, .type = result->type, .value = result->value};
 	struct coll_call pure = pure_call(call);
+	if (coll_has_expiry(key.type, key.value))
+		pure.now_ms = (uint64_t)resp_session_now_ms(call->session);
 	pure.keys = &key;
 	pure.out = &reply;
 	coll_run(&pure);
@@ -94,6 +96,12 @@ static void write_one(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.take = resp_command_take_reply};
 	struct coll_call pure = pure_call(call);
+	if ((pure.command->flags & COLL_FIELD_EXPIRY) &&
+	    !core_allows_field_expiry(call->session->shared->engine.core)) {
+		resp_call_fail(call, "ERR " FIELD_EXPIRY_LEVEL_TEXT);
+		return;
+	}
+
 	struct buf *operand = &call->operand;
 	buf_clear(operand);
 	coll_operand_encode(&pure, operand);

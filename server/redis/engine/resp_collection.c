@@ -201,6 +201,11 @@ static bool charge(struct resp_view *v, const struct resp_op *op, bool is_done)
 static enum resp_progress go_on(struct resp_view *v, const struct resp_op *op)
 {
 	struct view_command *c = v->command;
+	if (v->local && (c->call.command->flags & COLL_FIELD_EXPIRY)) {
+		resp_view_fail(v, KV_UNAVAILABLE, slice_str(HELD_FIELD_EXPIRY_TEXT));
+		return PROGRESS_WAITS;
+	}
+
 	page_set_rewind(&c->pages);
 	c->asked = 0;
 	enum coll_status status = coll_run(&c->call);

@@ -82,7 +82,7 @@ static const char *why_unfit(const struct resp_local_commit *c, const struct vie
 	is_unfit |= blob_slice(k->now.value).size + k->change.held.notes.size > VALUE_SIZE_MAX;
 	if (!k->now.written || !(builds_on_unfit || is_unfit) || MUTANT(deriveroot))
 		return NULL;
-	return HELD_UNFIT_TEXT;
+	return held_unfit_text(k->now.type, blob_slice(k->now.value), /* command_flags= */ 0);
 }
 
 static void begin(struct resp_local_commit *c)

@@ -9,7 +9,8 @@
 
 static void add(struct coll_builder *b, const char *member, const char *value, double score)
 {
-	coll_builder_add(b, &(struct coll_item){slice_str(member), slice_str(value), score});
+	coll_builder_add(
+		b, &(struct coll_item){.member = slice_str(member), .value = slice_str(value), .score = score});
 }
 
 static void assert_builds(enum value_type type, struct slice expected)

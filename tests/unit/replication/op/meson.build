@@ -22,3 +22,4 @@ kv_tests += {'name': 'strong_reads', 'suite': 'unit', 'sources': files('test_str
 kv_tests += {'name': 'update', 'suite': 'unit', 'sources': files('paxos/test_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'packed_reply', 'suite': 'unit', 'sources': files('paxos/test_packed_reply.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'watermark', 'suite': 'unit', 'sources': files('test_watermark.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'reap', 'suite': 'unit', 'sources': files('test_reap.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
