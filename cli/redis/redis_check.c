@@ -12,17 +12,18 @@
 
 /* What the Redis port serves beside COLL_COMMANDS. That port may be closed, so it is not asked. tests/cli/load_redis.py compares the two. */
 static const char served[] =
-	"append auth blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client client|capa "
-	"client|getname client|help client|id client|info client|no-evict client|no-touch client|reply "
-	"client|setinfo client|setname command command|count command|docs command|help command|info command|list "
-	"config config|get config|help copy dbsize decr decrby del delifeq discard echo eval eval_ro evalsha "
-	"evalsha_ro exec exists expire expireat expiretime flushall flushdb georadius georadiusbymember get "
-	"getdel getex getrange getset hello incr incrby incrbyfloat info keys mget move mset msetex msetnx multi "
-	"persist pexpire pexpireat pexpiretime ping psetex psubscribe pttl publish pubsub pubsub|channels "
-	"pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe quit "
-	"randomkey rename renamenx reset scan script script|exists script|flush script|help script|kill "
-	"script|load select set setex setnx setrange sort sort_ro spublish ssubscribe strlen subscribe substr "
-	"sunsubscribe time touch ttl type unlink unsubscribe unwatch wait waitaof watch xread xreadgroup ";
+	"append auth blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client client|caching "
+	"client|capa client|getname client|getredir client|help client|id client|info client|no-evict "
+	"client|no-touch client|reply client|setinfo client|setname client|tracking client|trackinginfo command "
+	"command|count command|docs command|help command|info command|list config config|get config|help copy "
+	"dbsize decr decrby del delifeq discard echo eval eval_ro evalsha evalsha_ro exec exists expire expireat "
+	"expiretime flushall flushdb georadius georadiusbymember get getdel getex getrange getset hello incr "
+	"incrby incrbyfloat info keys mget move mset msetex msetnx multi persist pexpire pexpireat pexpiretime "
+	"ping psetex psubscribe pttl publish pubsub pubsub|channels pubsub|help pubsub|numpat pubsub|numsub "
+	"pubsub|shardchannels pubsub|shardnumsub punsubscribe quit randomkey rename renamenx reset scan script "
+	"script|exists script|flush script|help script|kill script|load select set setex setnx setrange sort "
+	"sort_ro spublish ssubscribe strlen subscribe substr sunsubscribe time touch ttl type unlink unsubscribe "
+	"unwatch wait waitaof watch xread xreadgroup ";
 
 /* Replicas, monitoring and operators send these, so they say nothing about the application. */
 static const char administrative[] =
@@ -74,8 +75,6 @@ static void check_commands(struct redis_check *c)
 		    !is_listed(served, name, strlen(name)) && !is_listed(administrative, name, strlen(name)) &&
 		    !is_listed(administrative, name, strcspn(name, "|")))
 			add_finding(c, "command", name, (uint64_t)json_integer_value(calls));
-		if (strcmp(name, "client|tracking") == 0)
-			ctl_say(c->ctl, "the calls of %s may be those of an earlier kvctl load", name);
 	}
 }
 

@@ -5,6 +5,7 @@
 #include "server/redis/commands/resp_commands.h"
 #include "server/redis/session/resp_gate.h"
 #include "server/redis/session/resp_multi.h"
+#include "server/redis/session/resp_tracking.h"
 
 /* ---- Starting a command ---- */
 
@@ -81,10 +82,18 @@ static bool runs_alone(const struct resp_call *call)
 /* A program has submitted itself, and its commands pass the gate one by one. */
 static void call_function(struct resp_call *call)
 {
+	struct resp_session *s = call->session;
+	if (s->tracking)
+		resp_tracking_begin(call);
+
 	call->command->run(call);
-	if (!call->failed && call->op.events && call->pending == 0 && resp_command_check_choice(call) &&
-	    resp_gate_admit_steps(call))
-		resp_steps_submit(call);
+	if (call->failed || !call->op.events || call->pending > 0 || !resp_command_check_choice(call) ||
+	    !resp_gate_admit_steps(call))
+		return;
+
+	if (s->tracking)
+		resp_tracking_note(call, call);
+	resp_steps_submit(call);
 }
 
 static void run(struct resp_call *call)

@@ -9,6 +9,7 @@
 #include "server/redis/engine/resp_claims.h"
 #include "server/redis/resp_dispatch.h"
 #include "server/redis/session/resp_slowlog.h"
+#include "server/redis/session/resp_tracking.h"
 #include "server/redis/shared/resp_host.h"
 #include "server/redis/shared/resp_scripts.h"
 #include "server/script/script.h"
@@ -81,6 +82,7 @@ void resp_port_stop(struct resp_port *port)
 	for (uint32_t i = 0; i < port->shard_count; i++) {
 		for (struct ilink *link; (link = ilist_first(&port->shards[i].sessions));)
 			resp_session_stop(container_of(link, struct resp_session, link));
+		resp_tracking_stop_shard(&port->shards[i]);
 		resp_host_release(&port->shards[i]);
 		script_pool_free(TAKE_PTR(port->shards[i].interpreters));
 	}

@@ -182,13 +182,18 @@ struct client_row client_describe(const struct shard *s, const struct client *c,
 	};
 }
 
-void clients_label(const struct shard *s, uint64_t id, char ret[CLIENT_LABEL_SIZE])
+const struct client *clients_find(const struct shard *s, uint64_t id)
 {
 	struct hmap_node *node = hmap_first_same(&s->clients.by_id, hash_of(id));
+	return node ? container_of(node, struct client, node) : NULL;
+}
+
+void clients_label(const struct shard *s, uint64_t id, char ret[CLIENT_LABEL_SIZE])
+{
+	const struct client *c = clients_find(s, id);
 	ret[0] = '\0';
-	if (!node)
+	if (!c)
 		return;
-	const struct client *c = container_of(node, struct client, node);
 	const char *user = c->caller ? user_of(s, c->caller) : c->user;
 	int size = snprintf(ret, CLIENT_LABEL_SIZE, "%s%s%s", user, user[0] ? "@" : "", c->address);
 	size_t room = CLIENT_LABEL_SIZE - (size_t)size;

@@ -103,6 +103,9 @@ void client_set_name(struct client *c, struct slice name);
 /** The texts are borrowed until the shard does something else. */
 struct client_row client_describe(const struct shard *s, const struct client *c, usec_t now_us);
 
+/** The client ID of S, which may have left. NULL if S does not know it. */
+const struct client *clients_find(const struct shard *s, uint64_t id);
+
 /** Writes "user@address (name)", or "" if S does not know the ID any more. */
 void clients_label(const struct shard *s, uint64_t id, char ret[CLIENT_LABEL_SIZE]);
 

@@ -46,6 +46,23 @@ const trials = {
     return async () => expect([await waiting(), (await queue.getJob('urgent')).returnvalue], [['kept'], 42]);
   },
 
+  async 'node-redis-cache'(url, key) {
+    const reader = await require('redis').createClient({ url, RESP: 3, clientSideCache: {} }).on('error', ignore).connect();
+    const writer = await nodeRedis(url);
+    let number = 0;
+    const replace = async () => {
+      await reader.get(key);
+      await writer.set(key, String(++number));
+      const until = Date.now() + 60_000;
+      while ((await reader.get(key)) !== String(number) && Date.now() < until) await new Promise(setImmediate);
+      expect(await reader.get(key), String(number));
+    };
+    await replace();
+    await replace();
+    expect(reader.clientSideCache.stats().hitCount > 0, true);
+    return replace;
+  },
+
   async keyv(url, key) {
     const keyv = new (require('keyv').default)(new (require('@keyv/redis').default)(url)).on('error', ignore);
     const keys = Array.from({ length: 150 }, (_, i) => `${key}:${i}`);

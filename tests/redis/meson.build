@@ -28,4 +28,5 @@ python_tests += {
   'redis_sizes': {'args': [files('redis_sizes.py'), kvctl, kvd]},
   'redis_stranded': {'args': [files('redis_stranded.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'redis_streams': {'args': [files('redis_streams.py'), kvctl, kvd]},
+  'redis_tracking': {'args': [files('redis_tracking.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
 }

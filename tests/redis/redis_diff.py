@@ -9,6 +9,7 @@ Transactions run in database 0 only, because a numbered one has no strong writes
 """
 
 import contextlib
+import random
 import sys
 import time
 
@@ -113,6 +114,29 @@ def a_command_aborts_a_watch_exactly_when_it_does_in_valkey(cluster, seeds):
     equal(wrong, [])
 
 
+def the_settings_of_client_tracking_get_the_replies_of_valkey(cluster, seeds):
+    """No key is written, so there are no messages. Valkey sorts the prefixes, and lets the empty one overlap."""
+    def command(rng):
+        options = rng.sample(['OPTIN', 'OPTOUT', 'NOLOOP', 'BCAST PREFIX a', 'BCAST PREFIX ab', 'BCAST PREFIX b',
+                              'PREFIX c', 'REDIRECT x', 'FAST'], rng.randrange(3))
+        return rng.choice([*[f'CLIENT TRACKING ON {" ".join(options)}'] * 4, 'CLIENT TRACKING OFF', 'PING',
+                           'CLIENT TRACKING MAYBE', 'CLIENT TRACKING', 'CLIENT CACHING YES', 'CLIENT CACHING NO',
+                           'CLIENT CACHING X', 'CLIENT GETREDIR', *['CLIENT TRACKINGINFO'] * 3]).split()
+
+    def sort(reply):
+        parts = [*reply.keys(), *reply.values()] if isinstance(reply, dict) else reply
+        return (type(reply), sorted(map(repr, map(sort, parts)))) if isinstance(parts, list) else reply
+
+    with valkey_server(cluster) as path:
+        for protocol in 2, 3:
+            rng = random.Random(seeds[0] + protocol)
+            with Connection(addresses(cluster)[0]) as ours, Connection(path) as theirs:
+                for r in ours, theirs:
+                    r('HELLO', protocol)
+                for words in (command(rng) for _ in range(600)):
+                    equal((words, sort(ours(*words))), (words, sort(theirs(*words))))
+
+
 def so_they_do_with_a_page_for_every_few_items(_, seeds):
     cluster = Cluster(*sys.argv[1:3])
     cluster.environment.update(KVD_REDIS_FLUSHALL_DATABASES='16', KVD_LIMITS_COLLECTION_PAGE_SIZE='32B')
@@ -129,7 +153,8 @@ def main(kvctl, kvd, first='1', count='6'):
     with cluster:
         seeds = range(int(first), int(first) + int(count))
         return run_tests([random_commands_give_the_replies_of_valkey, so_they_do_with_a_page_for_every_few_items,
-                          a_command_aborts_a_watch_exactly_when_it_does_in_valkey], cluster, seeds)
+                          a_command_aborts_a_watch_exactly_when_it_does_in_valkey,
+                          the_settings_of_client_tracking_get_the_replies_of_valkey], cluster, seeds)
 
 
 if __name__ == '__main__':

@@ -40,6 +40,10 @@ void cmd_client(struct resp_call *call)
 							     {"no-evict", 3, 3},
 							     {"no-touch", 3, 3},
 							     {"capa", 3, RESP_KEYLESS_ARGS_MAX},
+							     {"tracking", 3, RESP_KEYLESS_ARGS_MAX},
+							     {"caching", 3, 3},
+							     {"getredir", 2, 2},
+							     {"trackinginfo", 2, 2},
 							     {"list", 2, RESP_KEYLESS_ARGS_MAX},
 							     {"kill", 3, RESP_KEYLESS_ARGS_MAX},
 							     {NULL, 0, 0}};
@@ -63,6 +67,14 @@ void cmd_client(struct resp_call *call)
 		resp_client_list(call);
 	} else if (resp_is(sub, "kill")) {
 		resp_client_kill(call);
+	} else if (resp_is(sub, "tracking")) {
+		resp_client_tracking(call);
+	} else if (resp_is(sub, "caching")) {
+		resp_client_caching(call);
+	} else if (resp_is(sub, "getredir")) {
+		resp_client_getredir(call);
+	} else if (resp_is(sub, "trackinginfo")) {
+		resp_client_trackinginfo(call);
 	} else if (resp_is(sub, "reply")) {
 		set_replies(call, call->argv[2]);
 	} else if (resp_is(sub, "no-evict") || resp_is(sub, "no-touch")) {

@@ -14,6 +14,7 @@
 #include "server/redis/commands/resp_commands.h"
 #include "server/redis/session/resp_channel.h"
 #include "server/redis/session/resp_gate.h"
+#include "server/redis/session/resp_tracking.h"
 #include "server/redis/syntax/resp_classes.h"
 #include "server/shard/client_sweep.h"
 
@@ -33,11 +34,37 @@ static const char *format_local(const struct conn *c, char text[ADDRESS_TEXT_SIZ
 	return text;
 }
 
+enum { FLAGS_SIZE = 8 };
+
+static void format_flags(const struct resp_session *s, char ret[FLAGS_SIZE])
+{
+	const struct resp_call *first = resp_call_at(ilist_first(&s->calls));
+	const struct resp_tracking *t = resp_tracking_is_on(s) ? s->tracking : NULL;
+	size_t count = 0;
+	if (s->notify.active > 0)
+		ret[count++] = 'P';
+	else if (s->in_multi)
+		ret[count++] = 'x';
+	else if (first && first->block)
+		ret[count++] = 'b';
+
+	if (t)
+		ret[count++] = 't';
+	if (t && t->is_redirect_broken)
+		ret[count++] = 'R';
+	if (t && t->mode.bcast)
+		ret[count++] = 'B';
+
+	if (count == 0)
+		ret[count++] = 'N';
+	ret[count] = '\0';
+}
+
 /** Only fields of Redis 7.0, because some libraries fail on others in CLIENT INFO. */
 static void describe(const struct resp_session *s, const struct client_row *row, struct buf *text)
 {
-	const struct resp_call *first = resp_call_at(ilist_first(&s->calls));
-	const char *flags = s->notify.active > 0 ? "P" : s->in_multi ? "x" : first && first->block ? "b" : "N";
+	char flags[FLAGS_SIZE];
+	format_flags(s, flags);
 	struct slice user = user_of(row), command = row->command.size > 0 ? row->command : slice_str("NULL");
 	char local[ADDRESS_TEXT_SIZE];
 	buf_printf(text, "id=%" PRIu64 " addr=%.*s laddr=%s name=%.*s", row->id, TEXT(row->address),

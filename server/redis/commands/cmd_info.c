@@ -134,11 +134,14 @@ static void put_clients(struct resp_session *s, struct buf *text)
 	const struct server *server = s->shard->server;
 	put_number(text, "connected_clients", stats_get(&server->stats.connections));
 	put_number(text, "maxclients", stats_get(&server->connections_max));
-	uint64_t blocked = 0;
-	for (uint32_t i = 0; i < server->resp->shard_count; i++)
+	uint64_t blocked = 0, tracking = 0;
+	for (uint32_t i = 0; i < server->resp->shard_count; i++) {
 		blocked += stats_get(&server->resp->shards[i].stats.blocked);
+		tracking += stats_get(&server->resp->shards[i].stats.tracking_clients);
+	}
 	put_number(text, "blocked_clients", blocked);
-	put_zeros(text, "cluster_connections tracking_clients");
+	put_number(text, "tracking_clients", tracking);
+	put_zeros(text, "cluster_connections");
 }
 
 static void put_size(struct buf *text, const char *name, uint64_t size)
@@ -192,6 +195,19 @@ static void put_persistence(struct resp_session *s, struct buf *text)
 			     "aof_last_rewrite_time_sec:-1\r\naof_current_rewrite_time_sec:-1\r\n");
 }
 
+static void put_tracking(const struct resp_port *port, struct buf *text)
+{
+	uint64_t keys = 0, entries = 0, prefixes = 0;
+	for (uint32_t i = 0; i < port->shard_count; i++) {
+		keys += stats_get(&port->shards[i].stats.tracking_keys);
+		entries += stats_get(&port->shards[i].stats.tracking_entries);
+		prefixes += stats_get(&port->shards[i].stats.tracking_prefixes);
+	}
+	put_number(text, "tracking_total_keys", keys);
+	put_number(text, "tracking_total_items", entries);
+	put_number(text, "tracking_total_prefixes", prefixes);
+}
+
 static void put_stats(struct resp_session *s, struct buf *text)
 {
 	const struct server *server = s->shard->server;
@@ -214,6 +230,7 @@ static void put_stats(struct resp_session *s, struct buf *text)
 	put_number(text, "pubsub_patterns", topics_of_kind(topics, TOPIC_PATTERN));
 	put_number(text, "pubsubshard_channels", topics_of_kind(topics, TOPIC_SHARD_CHANNEL));
 	put_number(text, "total_error_replies", errors);
+	put_tracking(port, text);
 
 	const struct resp_sample sample = take_sample(server);
 	put_number(text, "total_net_input_bytes", striped_sum(&server->stats.bytes_received));
@@ -227,8 +244,7 @@ static void put_stats(struct resp_session *s, struct buf *text)
 			"current_eviction_exceeded_time latest_fork_usec total_forks migrate_cached_sockets "
 			"slave_expires_tracked_keys active_defrag_hits active_defrag_misses "
 			"active_defrag_key_hits active_defrag_key_misses total_active_defrag_time "
-			"current_active_defrag_time tracking_total_keys tracking_total_items "
-			"tracking_total_prefixes unexpected_error_replies dump_payload_sanitizations");
+			"current_active_defrag_time unexpected_error_replies dump_payload_sanitizations");
 }
 
 static void put_replication(struct resp_session *s, struct buf *text)

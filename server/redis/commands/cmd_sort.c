@@ -4,6 +4,7 @@
 #include "server/redis/commands/resp_substeps.h"
 #include "server/redis/engine/resp_collection.h"
 #include "server/redis/session/resp_gate.h"
+#include "server/redis/session/resp_tracking.h"
 
 enum { FIRST_OPTION = 2 };
 
@@ -54,6 +55,8 @@ static void add_key(const struct resp_call *call, struct sort *s, struct slice k
 	step.bucket = call->bucket;
 	step.key = key;
 	resp_substeps_add(&s->sub, step);
+	if (call->session->tracking)
+		resp_tracking_note_found(call, &step);
 	add_word(s, key);
 }
 

@@ -8,6 +8,7 @@
 #include "server/redis/session/resp_channel.h"
 #include "server/redis/session/resp_gate.h"
 #include "server/redis/session/resp_query.h"
+#include "server/redis/session/resp_tracking.h"
 
 static struct resp_subscription *next_listed(struct resp_session *s, const struct resp_subscription *after)
 {
@@ -228,7 +229,8 @@ static bool wants_topic(struct resp_call *call, struct slice name, const struct 
 {
 	struct slice literal = is_for_patterns(call) ? resp_glob_prefix(name) : name;
 	struct error err;
-	if (!scope->watched && !is_sentinel_event(name))
+	bool needs_no_grant = is_sentinel_event(name) || slice_equal(name, slice_str(RESP_INVALIDATE_CHANNEL));
+	if (!scope->watched && !needs_no_grant)
 		return resp_channel_admit(call, OP_GET, literal);
 	return !resp_notify_is_reserved(literal) && resp_channel_check(call->session, literal, &err) == KV_OK;
 }

@@ -28,8 +28,6 @@ static const struct refusal {
 	 "client|unpause config|resetstat config|rewrite config|set memory|doctor memory|malloc-stats memory|purge "
 	 "memory|stats",
 	 "use kvctl for administration", true},
-	{"client|caching client|getredir client|tracking client|trackinginfo",
-	 "turn client-side caching off, or subscribe to keyspace notifications", true},
 	{"client|unblock", "use CLIENT KILL", true},
 	{"commandlog", "use SLOWLOG", true},
 	{"command|getkeys command|getkeysandflags", "any node serves any key, so no client needs to find them",

@@ -128,6 +128,10 @@ void cmd_collection(struct resp_call *call);
 void resp_command_take_reply(struct resp_call *call, const struct msg_result *result);
 
 /** Subcommands of cmd_client. */
+void resp_client_tracking(struct resp_call *call);
+void resp_client_caching(struct resp_call *call);
+void resp_client_getredir(struct resp_call *call);
+void resp_client_trackinginfo(struct resp_call *call);
 void resp_client_info(struct resp_call *call);
 void resp_client_list(struct resp_call *call);
 void resp_client_kill(struct resp_call *call);

@@ -11,6 +11,7 @@
 #include "server/redis/session/resp_audience.h"
 #include "server/redis/session/resp_gate.h"
 #include "server/redis/session/resp_naming.h"
+#include "server/redis/session/resp_tracking.h"
 #include "server/redis/shared/resp_scripts.h"
 #include "server/redis/shared/resp_share.h"
 
@@ -199,10 +200,18 @@ static void begin_command(struct resp_program *p, struct resp_call *command)
 	command->begun = true;
 	command->op.now = p->call->op.now;
 	command->op.scripted = p->a.script != NULL;
-	if (command->op.events && resp_gate_admit_steps(command))
-		resp_gate_charge(p->call, &p->tab, command->bucket, command->op.step_count);
-	else if (command->op.events && !p->a.script) /* as without scripts, EXEC then runs none of its commands */
-		resp_call_fail_as(p->call, buf_slice(&command->reply));
+	if (!command->op.events)
+		return;
+
+	if (!resp_gate_admit_steps(command)) {
+		if (!p->a.script) /* as without scripts, EXEC then runs none of its commands */
+			resp_call_fail_as(p->call, buf_slice(&command->reply));
+		return;
+	}
+
+	resp_gate_charge(p->call, &p->tab, command->bucket, command->op.step_count);
+	if (command->session->tracking)
+		resp_tracking_note(p->call, command);
 }
 
 static void answer_script(struct resp_program *p, struct resp_view *view, struct resp_call *command)

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "server/redis/engine/resp_wait.h"
 #include "server/redis/session/resp_gate.h"
+#include "server/redis/session/resp_tracking.h"
 
 #define RESP_BLOCK_CHECK_US (500 * USEC_PER_MSEC) /* between checks of a waiter's connection and grants */
 
@@ -127,6 +128,8 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
 	call->op.waiter = key_count >= RESP_WAIT_MANY ? &b->waiter : NULL;
 	loop_timer_init(&b->check, &s->shard->loop, on_check, b);
+	if (s->tracking)
+		resp_tracking_note(call, call);
 	conn_await_end(s->conn, true);
 	check_later(b);
 	if (resp_wait_begin(&s->shared->engine, &b->waiter))

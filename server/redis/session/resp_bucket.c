@@ -42,7 +42,7 @@ bool resp_bucket_resolve(struct resp_session *s)
 	if (!b->resolved)
 		return false;
 	if (b->absent)
-		b->number = UINT32_MAX;
+		b->number = RESP_ABSENT_BUCKET;
 	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, b->number);
 	bool standby = catalog->standby.active;
 	b->policy = named ? named->policy : (struct bucket_policy){.strong_writes = standby, .promotes = standby};

@@ -16,6 +16,8 @@
 
 #define RESP_CREATION_CLAIM_US USEC_PER_SEC /* of one attempt to create or name the bucket of a database */
 
+#define RESP_ABSENT_BUCKET UINT32_MAX /* the number of a database that is `absent` */
+
 struct resp_call;
 struct resp_session;
 

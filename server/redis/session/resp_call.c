@@ -103,6 +103,7 @@ void resp_call_free(struct resp_call *call)
 		audit_end(call->audit, KV_IN_DOUBT, slice_str("the connection closed before the command ended"));
 	if (call->work)
 		call->plan->release(call->work);
+	buf_release(&call->invalidations.keys);
 	buf_release(&call->operand);
 	buf_release(&call->parts);
 	buf_release(&call->steps);

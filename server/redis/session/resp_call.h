@@ -63,6 +63,12 @@ struct resp_plan {
 	void (*release)(void *work);
 };
 
+/** Keys that a client is to drop from its cache; see resp_tracking.h. Zero-initialised is empty. */
+struct resp_invalidations {
+	struct buf keys;
+	bool flushes; /* all of them */
+};
+
 enum call_state { CALL_WAITING, CALL_RUNNING, CALL_DONE };
 
 struct resp_call {
@@ -103,8 +109,11 @@ struct resp_call {
 	bool unnamed;     /* see resp_naming_delays */
 	uint32_t pending; /* see resp_call_suspend */
 	uint32_t hits, misses;
-	size_t size;         /* bytes charged to the session */
-	size_t reply_charge; /* the part of them for `reply` */
+	bool is_tracked;                         /* the client may cache what it reads */
+	uint64_t tracked_since;                  /* for resp_tracking.h */
+	struct resp_invalidations invalidations; /* follow its reply */
+	size_t size;                             /* bytes charged to the session */
+	size_t reply_charge;                     /* the part of them for `reply` */
 	struct buf reply;
 };
 

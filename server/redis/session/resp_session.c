@@ -5,6 +5,7 @@
 #include "server/redis/engine/resp_request.h"
 #include "server/redis/session/resp_multi.h"
 #include "server/redis/session/resp_naming.h"
+#include "server/redis/session/resp_tracking.h"
 
 static void on_silence(void *data)
 {
@@ -77,6 +78,7 @@ void resp_session_stop(struct resp_session *s)
 	resp_request_cancel_all(&s->requests);
 	resp_room_release(&s->room);
 	resp_notify_stop(s);
+	resp_tracking_release(s);
 	resp_pipeline_release(&s->pipeline);
 	resp_call_free_all(&s->calls);
 }
@@ -103,6 +105,7 @@ void resp_session_reset(struct resp_session *s)
 	resp_multi_end(s);
 	s->bucket = (struct resp_bucket){0};
 	resp_notify_remove_all(s);
+	resp_tracking_release(s);
 	client_set_name(s->conn->client, slice_of(NULL, 0));
 	resp_level_release(&s->pipeline.level);
 	s->pipeline.order = s->shard->server->config->redis_ordered ? RESP_ORDER_CONNECTION : RESP_ORDER_KEY;
@@ -142,6 +145,8 @@ static void send_replies(struct resp_session *s)
 		resp_call_charge_reply(call); /* the connection charges it from now on */
 		if (reply.size > 0 && !call->muted)
 			conn_send_bytes(s->conn, buf_slice(&reply));
+		if (s->tracking)
+			resp_tracking_answered(call);
 		if (call == s->barrier) {
 			s->barrier = NULL;
 			resp_room_release(&s->room);

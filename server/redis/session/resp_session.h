@@ -24,6 +24,8 @@
 #include "server/redis/syntax/resp_parse.h"
 #include "server/shard/shard.h"
 
+struct resp_tracking;
+
 enum resp_replies { REPLIES_ON, REPLIES_OFF, REPLIES_SKIP };
 
 struct resp_session {
@@ -44,6 +46,7 @@ struct resp_session {
 	struct resp_bucket bucket; /* after MULTI, that of the next command to be queued */
 	struct resp_bucket before_multi; /* which resp_multi_end restores */
 	struct resp_notify notify;
+	struct resp_tracking *tracking; /* NULL: off */
 
 	enum resp_master master; /* that SENTINEL was last asked about */
 	bool uses_sentinel;      /* it has sent SENTINEL */

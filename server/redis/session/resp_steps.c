@@ -4,6 +4,7 @@
 #include "server/redis/engine/resp_view.h"
 #include "server/redis/session/resp_gate.h"
 #include "server/redis/session/resp_naming.h"
+#include "server/redis/session/resp_tracking.h"
 
 const struct txn_step resp_step_changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 
@@ -38,6 +39,8 @@ static bool take(struct resp_op *op, uint32_t index, const struct msg_result *re
 	bool is_exec = call->command->flags & RESP_COMMITS;
 	if (call->failed)
 		return true;
+	if (call->session->tracking)
+		resp_tracking_take(call, index, result);
 	if (call->step.kind == STEP_READ || call->step.kind == STEP_CHECK)
 		++*(result->status == KV_OK ? &call->hits : &call->misses);
 	if (result->update.lost && op->method == METHOD_LOCKING && !is_plain_put(resp_steps_at(op, index)))

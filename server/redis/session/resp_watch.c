@@ -9,6 +9,7 @@
 #define RESP_WATCH_PAGE_ITEMS 256u /* events of one poll */
 #define RESP_WATCH_TRIES      8u   /* failed polls, over at least RESP_DEADLINE_US, that end a watch */
 #define RESP_WATCH_PARK_MS    10000u
+#define RESP_WATCH_BEHIND_US  USEC_PER_SEC          /* of failed polls */
 #define RESP_WATCH_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
 
 struct resp_watch {
@@ -39,7 +40,7 @@ struct msg_request resp_watch_request(const struct resp_scope *scope, uint64_t i
 				    .limit = RESP_WATCH_PAGE_ITEMS,
 				    .deadline_ms = RESP_WATCH_PARK_MS,
 				    .range.keys_only = true,
-				    .watch = {.id = id, .one_key = scope->one_key}};
+				    .watch = {.id = id, .initial = scope->initial, .one_key = scope->one_key}};
 }
 
 /* ---- Members ---- */
@@ -124,6 +125,12 @@ void resp_watch_join(struct resp_shard *shared, struct resp_watcher *m, const st
 	add_member(w, m);
 }
 
+void resp_watch_start(struct resp_shard *shared, struct resp_watcher *m, const struct resp_scope *scope,
+		      const struct resp_watch_events *events)
+{
+	add_member(watch_new(shared, scope, rng_next(&shared->engine.rng) | 1, slice_of(NULL, 0), events), m);
+}
+
 void resp_watch_leave(struct resp_watcher *m)
 {
 	struct resp_watch *w = TAKE_PTR(m->watch);
@@ -179,11 +186,13 @@ static void tell(struct resp_watch *w, const struct resp_watch_page *page)
 /* A node that cannot serve its watches for long sends the subscribers to another one. */
 static void take_failure(struct resp_watch *w, const struct msg_result *result)
 {
-	struct resp_watch_page page = {.checks_grants = true};
+	struct resp_watch_page page = {.checks_grants = true, .has_failed = true};
 	usec_t now_us = clock_mono_us();
 	bool passing = result->status == KV_DEADLINE || retry_answer(RETRY_READ, result->status, false);
 	if (w->failures++ == 0)
 		w->failing_us = now_us;
+	/* The core has waited before it gives that status. */
+	page.is_behind = result->status == KV_UNAVAILABLE || now_us - w->failing_us >= RESP_WATCH_BEHIND_US;
 	/* Time alone does not tell, because a slow subscriber is not polled. */
 	if (passing && (now_us - w->failing_us < RESP_DEADLINE_US || w->failures < RESP_WATCH_TRIES)) {
 		loop_timer_set(&w->timer, now_us + RESP_WATCH_PAUSE_US);
@@ -214,13 +223,15 @@ static void take_events(struct resp_watch *w, const struct msg_result *result)
 	const struct catalog *catalog = node_core_catalog(w->shared->shard->node.core);
 	uint64_t version = catalog ? catalog->version : 0;
 	struct resp_watch_page page = {.notices = notices,
+				       .items = result->items,
+				       .item_count = result->item_count,
 				       .checks_grants = result->item_count == 0 || version != w->catalog_version};
 	for (uint32_t i = 0; i < result->item_count; i++) {
 		const struct scan_item *item = &result->items[i];
 		if (item->event == WATCH_RESYNC) {
 			page.code = "ERR";
 			page.why = slice_str("notifications were lost; subscribe again, and read the keys");
-		} else if (watch_event_has_key(item->event)) {
+		} else if (watch_event_has_key(item->event) && w->scope.database[0] != '\0') {
 			struct slice name = slice_str(names[item->event]);
 			notices[page.count++] = notice_of(w, RESP_KEYSPACE, item->key, name, &channels);
 			notices[page.count++] = notice_of(w, RESP_KEYEVENT, name, item->key, &channels);

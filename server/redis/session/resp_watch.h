@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The watches (proto/msg_watch.h) behind keyspace notifications. The subscriptions of a shard that have the same scope share
+ * The watches (proto/msg_watch.h) behind keyspace notifications and client tracking. The subscriptions of a shard that have the same scope share
  * one, so a write costs one poll and one read, however many listen.
  *
  * A watch that is established covers every write that begins later, so a new member may take its position. Nobody waits for
@@ -22,9 +22,10 @@ struct resp_scope {
 	bool watched; /* otherwise the rest is zero, except for a wildcard */
 	bool is_wildcard;
 	uint32_t bucket;
-	char database[16];   /* as channels name the bucket */
+	char database[16];   /* as channels name the bucket; empty: pages have no notices */
 	struct slice prefix; /* a part of the subscription's name */
 	bool one_key;
+	bool initial; /* the present state is listed first */
 };
 
 /** A message that Redis would publish. */
@@ -36,6 +37,10 @@ struct resp_notice {
 struct resp_watch_page {
 	const struct resp_notice *notices;
 	uint32_t count;
+	const struct scan_item *items; /* the events */
+	uint32_t item_count;
+	bool has_failed;    /* the poll has */
+	bool is_behind;     /* and events may be a second late or more */
 	bool checks_grants; /* they may have changed, so also members that get no message check theirs */
 	const char *code;   /* NULL, or the start of the error with which the watch has ended */
 	struct slice why;
@@ -66,6 +71,10 @@ struct slice resp_watch_position(const struct resp_shard *shared, const struct r
 /** M joins a watch of SCOPE. If there is none, it continues the watch ID from CURSOR. EVENTS is static, and the same for all. */
 void resp_watch_join(struct resp_shard *shared, struct resp_watcher *m, const struct resp_scope *scope, uint64_t id,
 		     struct slice cursor, const struct resp_watch_events *events);
+
+/** M gets a new watch of SCOPE, which nobody else joins. EVENTS is static. */
+void resp_watch_start(struct resp_shard *shared, struct resp_watcher *m, const struct resp_scope *scope,
+		      const struct resp_watch_events *events);
 
 /** M leaves, unless it is the last member and a poll is parked. Then this returns false, and M gets one more page. */
 MUST_USE bool resp_watch_try_leave(struct resp_watcher *m);

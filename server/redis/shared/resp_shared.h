@@ -16,6 +16,7 @@ struct resp_scripts;
 struct resp_sentinel;
 struct resp_slowlog;
 struct script_pool;
+struct tracking_shard;
 
 /**
  * One shard's search for a number for database 0. Any number may hold keys that were written without a name, so a
@@ -59,6 +60,7 @@ struct resp_shard {
 	struct ilist asks;                /* of resp_share.h */
 	struct ilist audiences;           /* of resp_audience.h */
 	struct hmap watches;              /* of resp_watch.h */
+	struct tracking_shard *tracking;  /* of resp_tracking.h; NULL until a client tracks */
 	struct resp_audience_answer audience_answers[RESP_AUDIENCE_ANSWERS];
 	struct event tick_event; /* these two are for resp_host.c */
 	struct loop_timer tick_timer;

@@ -17,6 +17,9 @@ struct resp_stats {
 	struct resp_command_stats *commands; /* one for each row of resp_commands */
 	_Atomic uint64_t blocked;            /* clients, now */
 	_Atomic uint64_t hits, misses;       /* of the reads of one key */
+
+	/* Client tracking, now. */
+	_Atomic uint64_t tracking_clients, tracking_keys, tracking_entries, tracking_prefixes;
 };
 
 /** The keys of one database (commands/resp_survey.h). */
@@ -52,6 +55,11 @@ struct resp_sample {
 static inline void resp_stats_add(_Atomic uint64_t *counter, uint64_t count)
 {
 	atomic_store_explicit(counter, stats_get(counter) + count, memory_order_relaxed);
+}
+
+static inline void resp_stats_subtract(_Atomic uint64_t *gauge, uint64_t count)
+{
+	atomic_store_explicit(gauge, stats_get(gauge) - count, memory_order_relaxed);
 }
 
 #endif

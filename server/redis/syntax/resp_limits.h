@@ -62,6 +62,12 @@
 #define RESP_NOTIFY_WATCHES_MAX 1024u /* subscriptions of a connection */
 #define RESP_NOTIFY_COST_MAX    2048u /* the sum of resp_glob_cost over its patterns, which every write pays */
 
+/* Client tracking. */
+#define RESP_TRACKING_PREFIXES_MAX  256u         /* of a connection */
+#define RESP_TRACKING_WATCHES_MAX   4096u        /* different buckets and prefixes on a shard */
+#define RESP_TRACKING_SHARE         8u           /* the table of tracked keys has this fraction of limits.memory */
+#define RESP_INVALIDATIONS_SIZE_MAX (512u << 10) /* of keys that wait for one reply; more become one flush */
+
 /* Reports. */
 #define RESP_DBSIZE_EXACT_MAX 100000u /* stored keys up to which DBSIZE visits each */
 #define RESP_DATABASES        16u     /* as CONFIG GET reports it; SELECT accepts more */
