@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 import applications
 import archives
 import capacity
+import commands
 import disruption
 import failover
 import growth
@@ -55,6 +56,7 @@ BENCHMARKS = {
     'others': Benchmark(others.measure, ('etcd',)),
     'growth': Benchmark(growth.measure, ('Redis',)),
     'capacity': Benchmark(capacity.measure),
+    'commands': Benchmark(commands.measure, ('Valkey',)),
     'encryption': Benchmark(others.encryption),
     'queue_stall': Benchmark(stalls.measure),
     'archive_rate': Benchmark(archives.strong_puts),
