@@ -202,7 +202,13 @@ static bool parse(struct coll_call *call, enum origin fixed, struct geo_query *q
 		    !parse_circle(call, &at, q))
 			return false;
 	}
-	while (at < call->argc) {
+
+	/* Options may be repeated, and each FROMMEMBER searches the set without a pause. */
+	for (uint32_t count = 0; at < call->argc; count++) {
+		if (count == COLL_GEO_OPTIONS_MAX)
+			return coll_fail_as(call, FAILURE_TOO_LARGE,
+					    "a search may have at most %u options; give each once",
+					    COLL_GEO_OPTIONS_MAX);
 		if (!parse_option(call, &at, q))
 			return false;
 	}

@@ -12,6 +12,7 @@
 #define COLL_INPUT_ITEMS_MAX 1000000u /* that those read in a call that may not pause */
 #define COLL_INPUT_SIZE_MAX  (64u << 20)  /* bytes of their plain values; twice as many with their roots */
 #define COLL_LOOKUPS_MAX     100000u      /* values that the pattern BY of a SORT names, or its patterns GET */
+#define COLL_GEO_OPTIONS_MAX 32u          /* of a search */
 #define COLL_CORNERS_MAX     10000u       /* of a polygon */
 #define COLL_ITEMS_MAX       0x7fffffffu  /* of a collection */
 #define COLL_HELD_ITEMS_MAX  (1u << 22)   /* that a command picks, collects, or removes one by one */

@@ -7,8 +7,15 @@
 #define RESP_VALKEY_VERSION        "9.1.0"
 #define RESP_VALKEY_VERSION_NUMBER 0x090100
 
-/* The newest release of Redis whose additions the port has. */
-#define RESP_REDIS_VERSION        "7.0.15"
-#define RESP_REDIS_VERSION_NUMBER 0x07000F
+/*
+ * The newest release of Redis whose additions the port has, for INFO and HELLO. That of 7.4 is the expiry of hash fields, so a
+ * cluster reports the earlier version until its feature level allows that.
+ */
+#define RESP_REDIS_VERSION         "7.4.0"
+#define RESP_REDIS_VERSION_EARLIER "7.0.15"
+
+/* For scripts, which do not know the feature level. Valkey gives them the same. */
+#define RESP_SCRIPT_VERSION        "7.2.4"
+#define RESP_SCRIPT_VERSION_NUMBER 0x070204
 
 #endif

@@ -9,6 +9,7 @@ python_tests += {
   'redis_channels': {'args': [files('redis_channels.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
   'redis_clients': {'args': [files('redis_clients.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'redis_collections': {'args': [files('redis_collections.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},
+  'redis_commands': {'args': [files('redis_commands.py'), kvctl, kvd, files('../../docs/reference/redis.md')]},
   'redis_costs': {'args': [files('redis_costs.py'), kvctl, kvd]},
   'redis_deletions': {'args': [files('redis_deletions.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'redis_derived': {'args': [files('redis_derived.py'), kvctl, kvd], 'suite': ['cli', 'sanitized']},

@@ -20,6 +20,11 @@ FOREIGN = '-WRONGTYPE Key is not a valid HyperLogLog string value.'
 EARTH_RADIUS_KM = 6372.797560856
 
 
+def await_pages(r, scan, key):
+    """The cursors of a plain value are round numbers."""
+    wait_for(f'the pages of {key}', lambda: int(r(scan, key, 0)[0]) % 2**22 != 0)
+
+
 def a_counter_moves_between_valkey_and_kvd_and_goes_on_counting(c):
     with valkey_server(c) as path, Connection(path) as valkey, connect(c) as r:
         added = 0
@@ -93,14 +98,14 @@ def a_search_misses_nothing_at_the_edges_of_the_map(c):
                       (centre, shape, [n for n, point in enumerate(points) if is_inside(point)]))
         equal(len(r('GEOSEARCH', 'world', 'FROMLONLAT', 0, 0, 'BYRADIUS', 'inf', 'm')), 600)
         equal(len(r('GEOSEARCH', 'world', 'FROMLONLAT', 0, 0, 'BYBOX', 'inf', 'inf', 'm', 'COUNT', 7, 'ANY')), 7)
+        contains(r('GEOSEARCH', 'world', *['FROMMEMBER', 1] * 1000, 'BYRADIUS', 1, 'm'), '-TOOLARGE')
 
 
 def a_copy_of_a_large_collection_shares_nothing_with_it(c):
     members = [b'%060d' % n for n in range(3000)]
     with connect(c) as r:
         r.pipeline([['SADD', 'large', *members], ['PEXPIREAT', 'large', 2**42], ['SET', 'twin', 1, 'EX', 5000]])
-        # The cursors of a plain value are round numbers.
-        wait_for('the set to get pages', lambda: int(r('SSCAN', 'large', 0)[0]) % 2**22 != 0)
+        await_pages(r, 'SSCAN', 'large')
         equal(r.pipeline([['COPY', 'large', 'twin'], ['MULTI'], ['SREM', 'large', members[0]],
                           ['COPY', 'large', 'twin', 'REPLACE'], ['SREM', 'twin', members[1]],
                           ['SREM', 'large', members[2]], ['EXEC']])[::6], [':0', [':1'] * 4])
@@ -118,6 +123,20 @@ def a_copy_of_a_stream_has_its_groups(c):
                     ['XGROUP', 'CREATE', 'log', 'g', 0], ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'log', '>']])
         equal(r('EVAL', CALL, 0, 'COPY', 'log', 'log2'), ':1')
         equal(*(r('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0) for key in ('log', 'log2')))
+
+
+def sort_and_copy_respect_the_expiry_of_fields_in_hashes_of_any_size(c):
+    with connect(c) as r:
+        for key, count in ('few', 1), ('lots', 3000):
+            r.pipeline([['HSET', key, 'brief', 1, *[word for n in range(count) for word in (n, 'x' * 50)]],
+                        ['HPEXPIREAT', key, 2**42, 'FIELDS', 1, 0], ['RPUSH', 'hashes', key]])
+        await_pages(r, 'HSCAN', 'lots')
+        for key in 'few', 'lots':
+            equal(r.pipeline([['COPY', key, 'copied', 'REPLACE'],
+                              ['HPEXPIRETIME', 'copied', 'FIELDS', 2, 0, 'brief'],
+                              ['HPEXPIRE', key, 1, 'FIELDS', 1, 'brief']]), [':1', [f':{2**42}', ':-1'], [':1']])
+            wait_for('the expiry', lambda key=key: r('HEXISTS', key, 'brief') == ':0')
+        equal(r('SORT', 'hashes', 'ALPHA', 'GET', '*->brief', 'GET', '*->0'), ['$-1', b'x' * 50] * 2)
 
 
 def sort_sees_the_keys_of_its_patterns_at_one_instant(c):
@@ -154,7 +173,9 @@ def randomkey_finds_every_key_of_a_small_database_and_many_of_a_large_one(c):
     with connect(c) as r:
         equal(r.pipeline([['SELECT', 8], ['RANDOMKEY']]), ['+OK', '$-1'])
         r('MSET', 'a', 1, 'b', 1, 'c', 1)
-        equal(set(r.pipeline([['RANDOMKEY']] * 100)), {b'a', b'b', b'c'})
+        drawn = set()
+        wait_for('all three', lambda: drawn.update(r.pipeline([['RANDOMKEY']] * 20)) or len(drawn) >= 3)
+        equal(drawn, {b'a', b'b', b'c'})
         keys = {b'key%d' % n for n in range(1000)}
         r.pipeline([['DEL', 'a', 'b', 'c'], ['MSET', *[word for key in keys for word in (key, 1)]]])
         drawn = set(r.pipeline([['RANDOMKEY']] * 300))
@@ -198,15 +219,34 @@ def sort_and_copy_need_the_grants_for_every_key_that_they_use(c):
               ['+OK', [b'notify-keyspace-events', b'AK']])
 
 
+def the_last_node_holds_what_can_merge_and_refuses_the_rest(c):
+    with connect(c) as r:
+        r('AUTH', 'root', 'root secret')  # if the case before has run
+        r.pipeline([['PFADD', 'held:p', 1], ['RPUSH', 'held:list', 2, 1], ['SET', 'held:1', 'one']])
+        for key in 'held:p', 'held:list', 'held:1':
+            wait_for('its copy', lambda key=key: r('KV.WITH', 'eventual', 'EXISTS', key) == ':1')
+        equal(r('KV.CONSISTENCY', 'available'), '+OK')
+        c.kill('n2')
+        c.kill('n3')
+        for text, expected in (('PFADD held:p 2', ':1'), ('PFMERGE held:q held:p', '+OK'), ('PFCOUNT held:q', ':2'),
+                               ('COPY held:1 held:2', ':1'), ('MSETEX 2 held:3 a held:4 b NX EX 5000', ':1'),
+                               ('SORT held:list GET held:*', [b'one', b'one'])):
+            equal((text, r(*text.split())), (text, expected))
+        for text in 'GEOADD held:g 1 1 a', 'SORT held:list STORE held:5', 'COPY held:list held:5':
+            contains(r(*text.split()), '-TRYAGAIN')
+
+
 TESTS = [a_counter_moves_between_valkey_and_kvd_and_goes_on_counting,
          a_damaged_counter_is_refused_and_changes_nothing,
          writers_on_all_nodes_lose_no_element_and_the_expiry_stays, kvctl_runs_the_commands_in_any_bucket,
          a_search_misses_nothing_at_the_edges_of_the_map, a_copy_of_a_large_collection_shares_nothing_with_it,
-         a_copy_of_a_stream_has_its_groups, sort_sees_the_keys_of_its_patterns_at_one_instant,
+         a_copy_of_a_stream_has_its_groups, sort_and_copy_respect_the_expiry_of_fields_in_hashes_of_any_size,
+         sort_sees_the_keys_of_its_patterns_at_one_instant,
          object_names_the_encodings_of_valkey,
          randomkey_finds_every_key_of_a_small_database_and_many_of_a_large_one,
          config_shows_the_classes_that_were_set_on_all_nodes,
-         sort_and_copy_need_the_grants_for_every_key_that_they_use]
+         sort_and_copy_need_the_grants_for_every_key_that_they_use,
+         the_last_node_holds_what_can_merge_and_refuses_the_rest]
 
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3]) as cluster:

@@ -111,7 +111,7 @@ static void put_server(struct resp_session *s, struct buf *text)
 	buf_printf(text,
 		   "redis_version:%s\r\nredis_mode:%s\r\nserver_name:kvd\r\nkvd_version:%s\r\nkvd_node:%s\r\n"
 		   "tcp_port:%s\r\n",
-		   RESP_REDIS_VERSION, mode, release.version, server->config->node_name,
+		   resp_command_version(s), mode, release.version, server->config->node_name,
 		   strrchr(server->redis_door.address, ':') + 1);
 	put_number(text, "arch_bits", 8 * sizeof(void *));
 	put_number(text, "process_id", (uint64_t)getpid());

@@ -46,7 +46,7 @@ static void finish_hello(struct resp_call *call, const struct greeting *g)
 	resp_reply_text(out, "server");
 	resp_reply_text(out, "redis");
 	resp_reply_text(out, "version");
-	resp_reply_text(out, RESP_REDIS_VERSION);
+	resp_reply_text(out, resp_command_version(s));
 	resp_reply_text(out, "proto");
 	resp_reply_integer(out, s->resp3 ? 3 : 2);
 	resp_reply_text(out, "id");

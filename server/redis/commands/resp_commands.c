@@ -2,6 +2,8 @@
 #include "server/redis/commands/resp_commands.h"
 
 #include "collection/command.h"
+#include "replication/core/core.h"
+#include "resp/resp_version.h"
 
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
@@ -167,6 +169,11 @@ bool resp_command_take_pattern(struct resp_call *call, struct slice pattern)
 	else
 		call->glob = resp_glob_new(pattern);
 	return !call->failed;
+}
+
+const char *resp_command_version(const struct resp_session *s)
+{
+	return core_allows_field_expiry(s->shared->engine.core) ? RESP_REDIS_VERSION : RESP_REDIS_VERSION_EARLIER;
 }
 
 bool resp_command_partitions(struct resp_call *call, uint32_t *ret)

@@ -6,7 +6,6 @@
 #ifndef KV_SERVER_REDIS_COMMANDS_H
 #define KV_SERVER_REDIS_COMMANDS_H
 
-#include "resp/resp_version.h"
 #include "server/redis/session/resp_steps.h"
 
 /* clang-format off */
@@ -161,6 +160,9 @@ MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_s
 
 /** Fails the call and returns false unless its operation will run at the level that KV.WITH has asked for. */
 MUST_USE bool resp_command_check_choice(struct resp_call *call);
+
+/** The version of Redis that INFO and HELLO report, in static storage. */
+const char *resp_command_version(const struct resp_session *s);
 
 /** Names the connection, or fails the call. */
 void resp_command_set_name(struct resp_call *call, struct slice name);

@@ -217,7 +217,7 @@ int lib_redis_open(lua_State *lua)
 		{"REPL_SLAVE", REPL_REPLICA},
 		{"REPL_REPLICA", REPL_REPLICA},
 		{"REPL_ALL", REPL_ALL},
-		{"REDIS_VERSION_NUM", RESP_REDIS_VERSION_NUMBER},
+		{"REDIS_VERSION_NUM", RESP_SCRIPT_VERSION_NUMBER},
 		{"VALKEY_VERSION_NUM", RESP_VALKEY_VERSION_NUMBER},
 	};
 	lua_newtable(lua);
@@ -230,7 +230,7 @@ int lib_redis_open(lua_State *lua)
 	lua_setfield(lua, -2, "SERVER_NAME");
 	lua_pushliteral(lua, RESP_VALKEY_VERSION);
 	lua_setfield(lua, -2, "VALKEY_VERSION");
-	lua_pushliteral(lua, RESP_REDIS_VERSION);
+	lua_pushliteral(lua, RESP_SCRIPT_VERSION);
 	lua_setfield(lua, -2, "REDIS_VERSION");
 	return 1;
 }

@@ -37,12 +37,41 @@ static void floats_are_written_without_exponent_or_trailing_zeros(void **state)
 	assert_int_equal(decimal_format_float(-LDBL_MAX, text).size, LDBL_MAX_10_EXP + 2);
 }
 
+/* Each text is the reply of Valkey for that score. */
+static void doubles_are_written_with_the_fewest_digits(void **state)
+{
+	static const char *const texts[] = {"0",
+					    "-0",
+					    "-inf",
+					    "0.1",
+					    "-1.5",
+					    "0.30000000000000004",
+					    "0.000001",
+					    "1e-7",
+					    "0.0012345678",
+					    "1.2345678e-4",
+					    "1234.5678901",
+					    "1.23456789012e+4",
+					    "4611686018427387904",
+					    "1e+19",
+					    "12345678901234567000",
+					    "5e-324",
+					    "-1.7976931348623157e+308"};
+	char text[DECIMAL_DOUBLE_SIZE];
+	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+		double number;
+		assert_true(decimal_parse_double(slice_str(texts[i]), &number));
+		assert_slice_equal(decimal_format_double(number, text), slice_str(texts[i]));
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_canonical_integers_are_read),
 		cmocka_unit_test(a_float_is_the_whole_text_and_in_range),
 		cmocka_unit_test(floats_are_written_without_exponent_or_trailing_zeros),
+		cmocka_unit_test(doubles_are_written_with_the_fewest_digits),
 	};
 	return test_run("decimal", tests);
 }

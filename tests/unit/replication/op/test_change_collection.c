@@ -2,6 +2,7 @@
 /* UPDATE_COLLECTION through three cores: what it stores, what it shares, and what a retry can still return. */
 #include "tests/support/test.h"
 
+#include "base/feature.h"
 #include "collection/operand.h"
 #include "replication/op/paxos/retry_response.h"
 #include "replication/txn/txn_limits.h"
@@ -64,6 +65,21 @@ static void it_needs_a_command_that_writes(void **state)
 	assert_int_equal(call(c, 0, OP_UPDATE, "k", "sadd k a", fresh(c)), KV_INVALID);
 	assert_int_equal(call(c, 0, OP_UPDATE, "k", NULL, fresh(c)), KV_INVALID);
 	cluster_free(c);
+}
+
+static void a_command_that_earlier_nodes_lack_waits_for_its_level(void **state)
+{
+	for (uint64_t level = FEATURE_NEW_COMMANDS - 1; level <= FEATURE_NEW_COMMANDS; level++) {
+		struct cluster *c = cluster_make(3);
+		c->map.feature_level = level;
+		for (node_id i = 0; i < 3; i++)
+			start_node(c, i, &c->map);
+		pass(c, 3 * USEC_PER_SEC);
+
+		bool is_known = level == FEATURE_NEW_COMMANDS;
+		replies(c, "pfadd k a", fresh(c), is_known ? KV_OK : KV_UNSUPPORTED, is_known ? ":1\r\n" : "");
+		cluster_free(c);
+	}
 }
 
 static void only_a_change_makes_a_version_and_the_last_removal_deletes(void **state)
@@ -334,6 +350,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_needs_a_command_that_writes),
+		cmocka_unit_test(a_command_that_earlier_nodes_lack_waits_for_its_level),
 		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
 		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply),
 		cmocka_unit_test(a_retry_returns_bit_fields),
