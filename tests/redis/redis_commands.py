@@ -61,6 +61,11 @@ def each_command_works_or_is_refused_with_a_reason_as_the_manual_says(c):
     equal(refused - seen, set())
 
 
+def the_manual_names_the_commands_of_the_port_and_no_others(c):
+    with connect(c) as r:
+        equal({name for name in manual()[0] if ' ' not in name}, {name.decode() for name in r('COMMAND', 'LIST')})
+
+
 def the_version_is_the_one_that_brought_fields_that_expire(c):
     with connect(c) as r:
         equal(r('HSETEX', 'h', 'EX', 5000, 'FIELDS', 1, 'f', 1), ':1')
@@ -71,4 +76,5 @@ def the_version_is_the_one_that_brought_fields_that_expire(c):
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3], nodes=1) as cluster:
         sys.exit(run_tests([each_command_works_or_is_refused_with_a_reason_as_the_manual_says,
+                            the_manual_names_the_commands_of_the_port_and_no_others,
                             the_version_is_the_one_that_brought_fields_that_expire], cluster))

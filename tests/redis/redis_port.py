@@ -241,15 +241,6 @@ def replies_beyond_the_output_limit_arrive_if_they_are_read(c):
         equal(r('PING'), '+PONG')
 
 
-def the_documented_commands_are_those_of_the_port(c):
-    with open(os.path.join(os.path.dirname(__file__), '../../docs/reference/redis.md'), encoding='utf-8') as file:
-        table = file.read().split('## Commands')[1].split('\n## ')[0]
-    cells = [line.split('|')[1] for line in table.splitlines() if line.startswith('| `')]
-    names = [word.strip('`') for cell in cells for word in cell.split()]
-    with connect(c) as r:
-        equal(sorted(names), sorted(name.decode().upper() for name in r('COMMAND', 'LIST')))
-
-
 def database_0_does_not_take_a_number_that_holds_keys(c):
     def number(cluster):
         return str(next(row['number'] for row in cluster.json('bucket', 'ls') if row['name'] == 'redis'))
@@ -314,7 +305,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          the_policy_of_a_bucket_applies_to_open_connections, config_get_limits_the_size_of_all_its_patterns,
          the_cost_of_the_patterns_of_a_connection_is_limited, every_node_knows_the_size_and_expiry_of_a_large_value,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
-         replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
+         replies_beyond_the_output_limit_arrive_if_they_are_read,
          database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
          a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
