@@ -40,7 +40,7 @@ def link_client(archive: Path, library: Path) -> None:
     run('objcopy', '--wildcard', '--weaken-symbol=event_*', archive)
     run('cc', '-shared', '-s', '-o', library, '-Wl,-soname,libkvclient.so.1', f'-Wl,--version-script={CLIENT_MAP}',
         '-Wl,-z,defs,-z,nodelete,-z,relro,-z,now', '-Wl,--whole-archive', archive, '-Wl,--no-whole-archive',
-        *INSIDE_CLIENT)
+        *INSIDE_CLIENT, '-lm')
 
 
 def arrange_client(libdir: Path, lib: Path) -> None:

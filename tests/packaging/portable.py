@@ -86,7 +86,7 @@ def the_library_brings_only_its_own_symbols_into_a_program(roots):
     names = must('nm', '-D', '--defined-only', '--format=just-symbols', library).split()
     equal([name for name in names if not name.startswith(('kv_', 'KVCLIENT_'))], [])
     needed = [line.split()[1] for line in must('objdump', '-p', library).splitlines() if 'NEEDED' in line]
-    equal([name for name in needed if not name.startswith(('libc.so', 'ld-linux'))], [])
+    equal([name for name in needed if not name.startswith(('libc.so', 'libm.so', 'ld-linux'))], [])
 
 
 def cmake_builds_a_program_that_has_its_own_libevent(roots):
