@@ -16,6 +16,7 @@ base_sources = files(
   'hmap.c',
   'iheap.c',
   'jsonw.c',
+  'key_place.c',
   'klog.c',
   'machine.c',
   'mutant.c',

@@ -19,6 +19,7 @@ kv_tests += {'name': 'jsonw', 'suite': 'unit', 'sources': files('test_jsonw.c'),
 kv_tests += {'name': 'klog', 'suite': ['unit', 'threads'], 'sources': files('test_klog.c'), 'deps': [base_dep, cmocka_dep, jansson_dep, threads_dep]}
 kv_tests += {'name': 'machine', 'suite': 'unit', 'sources': files('test_machine.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'panic', 'suite': 'unit', 'sources': files('test_panic.c'), 'deps': [base_dep, cmocka_dep]}
+kv_tests += {'name': 'key_place', 'suite': 'unit', 'sources': files('test_key_place.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'pool', 'suite': 'unit', 'sources': files('test_pool.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'rng', 'suite': 'unit', 'sources': files('test_rng.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'status', 'suite': 'unit', 'sources': files('test_status.c'), 'deps': [base_dep, cmocka_dep]}
