@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/hlc.h"
+#include "base/key_place.h"
 #include "base/status.h"
 
 enum { OPTIONS_SIZE_MAX = 4096 };
@@ -96,6 +97,22 @@ enum kv_status recipe_keep(uint64_t *keep_ms, struct kv_error *err)
 bool recipe_may_pass(enum kv_status status)
 {
 	return status == KV_IN_DOUBT || status == KV_DEADLINE || status_class(status) == STATUS_RETRY;
+}
+
+bool recipe_may_lack_quorum(enum kv_status status)
+{
+	return status == KV_UNAVAILABLE || status == KV_DEADLINE || status == KV_IN_DOUBT;
+}
+
+void recipe_move_beside(struct buf *name, struct kv_slice owner)
+{
+	if (key_has_tag(buf_slice(name)))
+		return;
+
+	buf_printf(name, "{kv:%0*x}", KEY_PLACE_DIGITS_MIN, 0u);
+	uint8_t *digits = name->data + name->size - 1 - KEY_PLACE_DIGITS_MIN;
+	key_place_steer(buf_slice(name), digits, KEY_PLACE_DIGITS_MIN, key_hash(recipe_bytes(owner)),
+			KEY_PLACE_BITS);
 }
 
 bool site_is_closed(const struct site *site) { return site_now_ms(site, &(uint64_t){0}, NULL) == KV_CLOSED; }

@@ -25,6 +25,7 @@ enum {
 	QUEUE_EDIT_TRIES = 8,        /* compare-and-swaps for one change of that list */
 	QUEUE_EDIT_BACKOFF_MS = 4,   /* before the second of them; it doubles */
 	RATE_LATE_MS = 5000,         /* a request counts in its window until this long after the window's end */
+	RATE_KEY_SIZE_MAX = 4032,    /* of a limit whose counters have near names */
 	RECIPE_KEY_SIZE_MAX = 4096,  /* as for any key */
 	RECIPE_HOLDER_SIZE = 160,    /* "host:pid" and a NUL */
 };
@@ -64,6 +65,15 @@ enum kv_status recipe_keep(uint64_t *keep_ms, struct kv_error *err);
 
 /** True if the same request may succeed later. */
 bool recipe_may_pass(enum kv_status status);
+
+/** True if a request may have failed because its keys have no quorum, so that one on other keys may succeed. */
+bool recipe_may_lack_quorum(enum kv_status status);
+
+/**
+ * Turns the *plain name* of a helper key, which is the one that 0.11.0 uses, into its *near name*, which is in the partition of OWNER.
+ * It appends a tag, unless the name has one.
+ */
+void recipe_move_beside(struct buf *name, struct kv_slice owner);
 
 /** True if kv_close was called. KV_CLOSED alone does not tell, because a node that shuts down says it too. */
 bool site_is_closed(const struct site *site);

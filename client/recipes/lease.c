@@ -270,7 +270,12 @@ enum kv_status lease_release(struct lease *l, struct kv_error *err)
 
 uint64_t kv_attempt_fence(const struct kv_attempt *attempt) { return attempt->lease->first.hlc; }
 
-uint64_t kv_attempt_remaining_ms(struct kv_attempt *attempt) { return lease_remaining_ms(attempt->lease); }
+uint64_t kv_attempt_remaining_ms(struct kv_attempt *attempt)
+{
+	uint64_t first_ms = lease_remaining_ms(attempt->lease);
+	uint64_t second_ms = attempt->second_lease ? lease_remaining_ms(attempt->second_lease) : first_ms;
+	return MIN(first_ms, second_ms);
+}
 
 bool kv_attempt_set_result(struct kv_attempt *attempt, struct kv_slice result)
 {

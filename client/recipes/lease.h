@@ -71,6 +71,7 @@ enum kv_status lease_release(struct lease *l, struct kv_error *err);
 /** What a handler or a step sees of its lease, and what it hands back. Its owner releases `result`. */
 struct kv_attempt {
 	struct lease *lease;
+	struct lease *second_lease; /* that it needs too, or NULL */
 	size_t result_size_max;
 	struct buf result;
 	char error[RECIPE_ERROR_SIZE_MAX + 1];

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "base/key_place.h"
 #include "base/rng.h"
 
 enum { ID_SIZE = QUEUE_LINE_SIZE - 1 };
@@ -17,12 +18,22 @@ static void name_ticket(const struct queue *q, const char *line, struct buf *ret
 
 void queue_init(struct queue *q, const struct site *site, struct kv_slice lock_key, uint64_t lock_ttl_ms)
 {
-	*q = (struct queue){.site = site, .ticket_ttl_ms = MIN(lock_ttl_ms, (uint64_t)QUEUE_TICKET_TTL_MS)};
+	*q = (struct queue){.site = site,
+			    .lock_key = lock_key,
+			    .ticket_ttl_ms = MIN(lock_ttl_ms, (uint64_t)QUEUE_TICKET_TTL_MS)};
 	q->unusable = lock_key.size == 0; /* the lease reports it */
 	snprintf(q->line, sizeof q->line, "%016" PRIx64 "\n", rng_entropy());
 	buf_append(&q->key, lock_key.data, lock_key.size);
 	buf_append_str(&q->key, ".kv-queue");
+}
+
+/** Settles on an ID, and on the ticket that goes with it. */
+static void draw_ticket(struct queue *q)
+{
 	name_ticket(q, q->line, &q->ticket);
+	uint8_t *id = q->ticket.data + q->ticket.size - ID_SIZE;
+	key_place_steer(buf_slice(&q->ticket), id, ID_SIZE, key_hash(buf_slice(&q->key)), KEY_PLACE_BITS);
+	memcpy(q->line, id, ID_SIZE);
 }
 
 /* ---- The list ------------------------------------------------------------------------------------------------ */
@@ -94,6 +105,29 @@ static enum kv_status edit_list(struct queue *q, const char *line, bool present,
 			    RECIPE_SHOW(q->key));
 }
 
+/** Goes over to the list under the near name. False if that is no better, and the waiter keeps its place. What it leaves expires. */
+static bool move_near(struct queue *q)
+{
+	if (q->is_near)
+		return false;
+
+	CLEANUP(buf_release) struct buf near = BUF_INIT;
+	CLEANUP(kv_item_release) struct kv_item list = {0};
+	buf_append_slice(&near, buf_slice(&q->key));
+	recipe_move_beside(&near, q->lock_key);
+	if (near.size == q->key.size || recipe_may_pass(site_get(q->site, recipe_slice(&near), &list, NULL)))
+		return false;
+
+	buf_clear(&q->key);
+	buf_append_slice(&q->key, buf_slice(&near));
+	buf_clear(&q->ticket);
+	buf_clear(&q->ahead);
+	kv_item_release(&q->list);
+	q->renew_us = 0;
+	q->is_near = true;
+	return true;
+}
+
 /** Does without the queue after an error that will not pass soon. The lock's own key reports it if it matters. */
 static enum kv_status tolerate(struct queue *q, enum kv_status status)
 {
@@ -105,7 +139,7 @@ static enum kv_status tolerate(struct queue *q, enum kv_status status)
 
 /* ---- Waiting ------------------------------------------------------------------------------------------------- */
 
-enum kv_status queue_look(struct queue *q, struct kv_error *err)
+static enum kv_status look(struct queue *q, struct kv_error *err)
 {
 	buf_clear(&q->ahead);
 	while (!q->unusable) {
@@ -131,6 +165,12 @@ enum kv_status queue_look(struct queue *q, struct kv_error *err)
 	return KV_OK;
 }
 
+enum kv_status queue_look(struct queue *q, struct kv_error *err)
+{
+	enum kv_status status = look(q, err);
+	return recipe_may_lack_quorum(status) && move_near(q) ? look(q, err) : status;
+}
+
 bool queue_has_place(const struct queue *q) { return q->unusable || find(q, q->line) < q->list.value.size; }
 
 uint64_t queue_due_ms(const struct queue *q)
@@ -146,6 +186,9 @@ enum kv_status queue_stay(struct queue *q, struct kv_error *err)
 	bool placed = queue_has_place(q);
 	if (placed && queue_due_ms(q) > 0)
 		return KV_OK;
+	if (q->ticket.size == 0)
+		draw_ticket(q);
+
 	/* The ticket comes first: an ID without one is taken for dead. */
 	struct kv_options options = site_options(q->site);
 	options.ttl_ms = q->ticket_ttl_ms;

@@ -8,7 +8,11 @@
  *
  * Each waiter watches only the ticket before its own, so a release wakes one waiter. It removes that ID from the list
  * when the ticket has expired. A waiter that was removed while it was paused joins again at the end. Where the keys
- * cannot be used (no grant, no space, a key too long, other data in them), the waiter does without. One thread.
+ * cannot be used (no grant, no space, a key too long, other data in them), the waiter does without.
+ *
+ * A waiter picks an ID that puts its ticket in the partition of the list. If that has no quorum while the lock's key has one, all
+ * waiters move to a list under the near name (recipe_move_beside). They begin with the plain name, since those of 0.11.0 wait there.
+ * One thread.
  */
 #ifndef KV_CLIENT_RECIPES_QUEUE_H
 #define KV_CLIENT_RECIPES_QUEUE_H
@@ -25,14 +29,17 @@ struct queue {
 
 	/* Private. */
 	const struct site *site;
+	struct kv_slice lock_key; /* borrowed */
 	struct buf key, ticket;
 	struct kv_item list; /* as it was read or written last */
 	char line[QUEUE_LINE_SIZE + 1];
 	uint64_t ticket_ttl_ms;
 	usec_t renew_us; /* when the ticket is due; 0: none was written */
+	bool is_near;    /* it has left the plain name */
 	bool unusable;
 };
 
+/** SITE and LOCK_KEY must outlive Q. */
 void queue_init(struct queue *q, const struct site *site, struct kv_slice lock_key, uint64_t lock_ttl_ms);
 
 /** KV_OK: it is this caller's turn, whether it has joined or not. KV_CONDITION_FAILED: a live waiter is ahead. */

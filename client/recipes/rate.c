@@ -9,12 +9,16 @@
  * so every span of window_ms lies within some counter. A decision is one transaction, which adds to all counters that
  * cover the present slice, or to none if one would pass the limit. GCRA would need only one key, but also the maximum
  * of a stored time and the present, which no public request computes.
+ *
+ * Each counter exists twice. The one under the near name (recipe_move_beside) has a quorum whenever the limit's key has, and counts every
+ * unit that this release allows. The one under the plain name is shared with clients of 0.11.0, and is left out while it has no quorum.
  */
 #include <inttypes.h>
 
 #include <kv/txn.h>
 
 #include "base/hlc.h"
+#include "base/key_place.h"
 #include "client/recipes/wait.h"
 
 static enum kv_status check(const struct kv_rate_options *o, struct kv_slice key, uint32_t cost,
@@ -32,20 +36,43 @@ static enum kv_status check(const struct kv_rate_options *o, struct kv_slice key
 			    : recipe_error(err, KV_INVALID, "the key of a rate limit is empty");
 }
 
-static enum kv_status take_fixed(const struct site *site, const struct kv_rate_options *o, struct kv_slice key,
-				 uint32_t cost, uint64_t now_ms, struct kv_rate_decision *ret_decision,
+/** One call of kv_rate_take. */
+struct rate_call {
+	struct site site;
+	struct kv_rate_options options;
+	struct kv_slice key;
+	uint32_t cost;
+	uint64_t now_ms;
+	bool is_near; /* which names the counters have */
+};
+
+/** TIME_MS is the start of a fixed window, or the end of a sliding one. */
+static struct buf name_counter(const struct rate_call *call, uint64_t time_ms)
+{
+	struct buf name = BUF_INIT;
+	buf_append(&name, call->key.data, call->key.size);
+	buf_printf(&name, ".kv-rate/%u/", call->options.window_ms);
+	if (call->options.slices > 0)
+		buf_printf(&name, "%u/", call->options.slices);
+	buf_printf(&name, "%" PRIu64, time_ms);
+	if (call->is_near)
+		recipe_move_beside(&name, call->key);
+	return name;
+}
+
+static enum kv_status take_fixed(const struct rate_call *call, struct kv_rate_decision *ret_decision,
 				 struct kv_error *err)
 {
-	CLEANUP(buf_release) struct buf counter = BUF_INIT;
+	const struct site *site = &call->site;
+	const struct kv_rate_options *o = &call->options;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	int64_t used;
 	KV_ASSERT(o->window_ms > 0);
-	uint64_t start_ms = now_ms - now_ms % o->window_ms, end_ms = start_ms + o->window_ms;
-	buf_append(&counter, key.data, key.size);
-	buf_printf(&counter, ".kv-rate/%u/%" PRIu64, o->window_ms, start_ms);
+	uint64_t start_ms = call->now_ms - call->now_ms % o->window_ms, end_ms = start_ms + o->window_ms;
+	CLEANUP(buf_release) struct buf counter = name_counter(call, start_ms);
 	struct kv_options strong = site_options(site);
 	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD);
-	add.delta = cost;
+	add.delta = call->cost;
 	add.expires_ms = end_ms + RATE_LATE_MS + LEASE_GUARD_MS;
 	enum kv_status status = kv_update(site->client, &strong, recipe_slice(&counter), &add, &item, err);
 	if (status != KV_OK)
@@ -69,35 +96,34 @@ static enum kv_status take_fixed(const struct site *site, const struct kv_rate_o
  * numbers, but an increment fails if it overflows. So the first step also adds the distance from the limit to
  * INT64_MAX, and the second takes that away.
  */
-static size_t add_within_limit(struct kv_txn *txn, const struct site *site, const struct kv_rate_options *o,
-			       struct kv_slice key, uint32_t cost, uint64_t end_ms)
+static size_t add_within_limit(struct kv_txn *txn, const struct rate_call *call, uint64_t end_ms)
 {
-	CLEANUP(buf_release) struct buf counter = BUF_INIT;
-	const struct kv_options strong = site_options(site);
-	const int64_t distance = INT64_MAX - o->limit;
-	KV_ASSERT(cost <= o->limit);
-	buf_append(&counter, key.data, key.size);
-	buf_printf(&counter, ".kv-rate/%u/%u/%" PRIu64, o->window_ms, o->slices, end_ms);
+	CLEANUP(buf_release) struct buf counter = name_counter(call, end_ms);
+	const struct kv_options strong = site_options(&call->site);
+	const int64_t distance = INT64_MAX - call->options.limit;
+	KV_ASSERT(call->cost <= call->options.limit);
 	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD);
 	add.expires_ms = end_ms + RATE_LATE_MS + LEASE_GUARD_MS;
-	add.delta = distance + cost;
+	add.delta = distance + call->cost;
 	kv_txn_update(txn, &strong, recipe_slice(&counter), &add);
 	add.delta = -distance;
 	return kv_txn_update(txn, &strong, recipe_slice(&counter), &add);
 }
 
-static enum kv_status take_sliding(const struct site *site, const struct kv_rate_options *o, struct kv_slice key,
-				   uint32_t cost, uint64_t now_ms, struct kv_rate_decision *ret_decision,
+static enum kv_status take_sliding(const struct rate_call *call, struct kv_rate_decision *ret_decision,
 				   struct kv_error *err)
 {
+	const struct site *site = &call->site;
+	const struct kv_rate_options *o = &call->options;
+	uint64_t now_ms = call->now_ms;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	KV_ASSERT(o->window_ms > 0 && o->slices > 0);
 	uint64_t slice_ms = (o->window_ms - 1) / o->slices + 1, end_ms = now_ms - now_ms % slice_ms + slice_ms;
 	const struct kv_options strong = site_options(site);
 	struct kv_txn *txn = kv_txn_new();
-	size_t fullest = add_within_limit(txn, site, o, key, cost, end_ms); /* it began first */
+	size_t fullest = add_within_limit(txn, call, end_ms); /* it began first */
 	for (uint32_t i = 1; i <= o->slices; i++)
-		add_within_limit(txn, site, o, key, cost, end_ms + i * slice_ms);
+		add_within_limit(txn, call, end_ms + i * slice_ms);
 	struct kv_error why;
 	enum kv_status status = kv_txn_commit(site->client, &strong, txn, &item, &why);
 	kv_txn_free(txn);
@@ -109,7 +135,7 @@ static enum kv_status take_sliding(const struct site *site, const struct kv_rate
 	bool known = (status == KV_OK || kv_txn_failed(&item, &fullest)) && kv_txn_result(&item, fullest, &counter);
 	if (known && status != KV_OK && counter.number <= 0)
 		return recipe_error(err, status, "a key of the rate limit \"%.*s\" holds other data",
-				    RECIPE_SHOW(key));
+				    RECIPE_SHOW(call->key));
 	uint32_t remaining =
 		known && counter.number > 0 && counter.number < o->limit ? o->limit - (uint32_t)counter.number : 0;
 	bool counted = status == KV_OK;
@@ -125,21 +151,54 @@ static enum kv_status take_sliding(const struct site *site, const struct kv_rate
 	return KV_OK;
 }
 
+static enum kv_status take(const struct rate_call *call, struct kv_rate_decision *ret_decision,
+			   struct kv_error *err)
+{
+	return call->options.slices > 0 ? take_sliding(call, ret_decision, err)
+					: take_fixed(call, ret_decision, err);
+}
+
+/** The plain counters come first, because they have the units of all clients. The near ones then count no unit that those refuse. */
+static enum kv_status take_twice(struct rate_call *call, struct kv_rate_decision *ret_decision,
+				 struct kv_error *err)
+{
+	struct kv_rate_decision shared = {.allowed = true, .remaining = UINT32_MAX};
+	enum kv_status first = take(call, &shared, err);
+	if (first != KV_OK && !recipe_may_lack_quorum(first))
+		return first;
+	if (!shared.allowed) {
+		*ret_decision = shared;
+		return KV_OK;
+	}
+
+	bool may_count = first == KV_OK || err->in_doubt;
+	call->is_near = true;
+	enum kv_status status = take(call, ret_decision, err);
+	if (status == KV_OK)
+		ret_decision->remaining = MIN(ret_decision->remaining, shared.remaining);
+	else
+		err->in_doubt |= may_count;
+	return status;
+}
+
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, struct kv_rate_decision *ret_decision, struct kv_error *err)
 {
-	struct kv_rate_options o;
-	uint64_t now_ms = 0;
-	enum kv_status status = recipe_options(options, &o, sizeof o, err);
-	const struct site site = {client, o.bucket, o.timeout_ms};
+	struct rate_call call = {.key = key, .cost = cost};
+	struct kv_error why;
+	enum kv_status status = recipe_options(options, &call.options, sizeof call.options, err);
+	call.site = (struct site){client, call.options.bucket, call.options.timeout_ms};
 	if (status == KV_OK)
-		status = check(&o, key, cost, err);
+		status = check(&call.options, key, cost, err);
 	if (status == KV_OK)
-		status = site_now_ms(&site, &now_ms, err);
+		status = site_now_ms(&call.site, &call.now_ms, err);
 	if (status != KV_OK)
 		return status;
-	return o.slices > 0 ? take_sliding(&site, &o, key, cost, now_ms, ret_decision, err)
-			    : take_fixed(&site, &o, key, cost, now_ms, ret_decision, err);
+
+	/* A tag gives each counter one name, and a key that is nearly too long has no room for a second. */
+	bool has_one_name = key_has_tag(recipe_bytes(key)) || key.size > RATE_KEY_SIZE_MAX;
+	status = has_one_name ? take(&call, ret_decision, &why) : take_twice(&call, ret_decision, &why);
+	return recipe_return(status, &why, err);
 }
 
 enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,

@@ -6,15 +6,15 @@
  * worker may stop at any error, also at a write in doubt, and the next one goes on from what is stored. The writes carry
  * no fencing token, because a key that has one is never purged.
  */
-#include "client/recipes/lease.h"
-#include "client/recipes/saga_record.h"
+#include "client/recipes/saga_lease.h"
+#include "client/recipes/saga_list.h"
 
 /** One call on one saga. */
 struct saga_run {
 	struct kv_saga_type type;
 	struct site site;
 	struct buf key;
-	struct lease lease;
+	struct saga_lease lease;
 	struct kv_saga *saga;      /* as it is stored */
 	struct kv_version version; /* of the record */
 };
@@ -60,15 +60,15 @@ static enum kv_status load(struct saga_run *r, struct kv_error *err)
 	return status;
 }
 
-/** Replaces the record that was read or written last with NEXT, which may point into it. */
-static enum kv_status save(struct saga_run *r, const struct kv_saga *next, struct kv_error *err)
+/** Replaces the record that was read or written last with NEXT, which may point into it. GOES_ON: this worker then runs its step. */
+static enum kv_status save(struct saga_run *r, const struct kv_saga *next, bool goes_on, struct kv_error *err)
 {
 	CLEANUP(buf_release) struct buf record = BUF_INIT;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_options options = site_options(&r->site);
-	options.ttl_ms = saga_is_finished(next) ? r->type.keep_ms : RECIPE_TTL_MS_MAX;
+	options.ttl_ms = saga_is_finished(next) ? r->type.keep_ms : SAGA_TTL_MS;
 	options.expected = &r->version;
-	saga_encode(&record, next);
+	saga_encode(&record, next, goes_on && saga_lease_needs_bar(&r->lease));
 	enum kv_status status =
 		kv_put(r->site.client, &options, recipe_slice(&r->key), recipe_slice(&record), &item, err);
 	if (status != KV_OK)
@@ -79,7 +79,7 @@ static enum kv_status save(struct saga_run *r, const struct kv_saga *next, struc
 	if (status == KV_OVERLOADED)
 		return status;
 	KV_ASSERT(status == KV_OK && r->saga);
-	saga_set_worker(r->saga, recipe_slice(&r->lease.value));
+	saga_set_worker(r->saga, recipe_slice(&r->lease.near.value));
 	return KV_OK;
 }
 
@@ -109,7 +109,7 @@ enum kv_status kv_saga_start(struct kv_client *client, const struct kv_saga_type
 	saga.failed_step = r.type.step_count;
 	for (; saga.step_count < r.type.step_count; saga.step_count++)
 		names[saga.step_count] = r.type.steps[saga.step_count].name;
-	status = save(&r, &saga, err);
+	status = save(&r, &saga, /* goes_on= */ false, err);
 	if (status == KV_CONDITION_FAILED)
 		status = load(&r, err);
 	if (status == KV_OK && !slice_equal(recipe_bytes(r.saga->input), recipe_bytes(input)))
@@ -156,14 +156,14 @@ static enum kv_status take_step(struct saga_run *r, struct kv_attempt *attempt, 
 	const struct kv_saga_step *step = &r->type.steps[next.step];
 	bool forward = next.state == KV_SAGA_RUNNING;
 	kv_step_function function = forward ? step->action : step->compensation;
-	if (lease_remaining_ms(&r->lease) == 0)
+	if (kv_attempt_remaining_ms(attempt) == 0)
 		return KV_CONDITION_FAILED;
 	enum kv_step_result result = function ? function(attempt, r->saga, r->type.arg) : KV_STEP_DONE;
 	const char *reason = attempt->error[0] ? attempt->error : "no reason given";
 
 	if (result != KV_STEP_DONE && !(result == KV_STEP_FAILED && forward)) {
 		next.error = reason;
-		enum kv_status status = save(r, &next, err);
+		enum kv_status status = save(r, &next, /* goes_on= */ false, err);
 		return status != KV_OK ? status
 				       : recipe_error(err, KV_AGAIN, "%s \"%.40s\" asks for a retry: %s",
 						      forward ? "step" : "the compensation of", step->name, reason);
@@ -179,7 +179,7 @@ static enum kv_status take_step(struct saga_run *r, struct kv_attempt *attempt, 
 	}
 	advance(&next, result);
 	enum kv_status status = site_now_ms(&r->site, &next.step_ms, err);
-	return status == KV_OK ? save(r, &next, err) : status;
+	return status == KV_OK ? save(r, &next, !saga_is_finished(&next), err) : status;
 }
 
 /** The size limit of the next output. A record that cannot be stored would repeat its step for ever. */
@@ -199,16 +199,19 @@ static enum kv_status work(struct saga_run *r, struct kv_error *err)
 	if (status != KV_OK || saga_is_finished(r->saga))
 		return status;
 	status = check_steps(r, err);
+	if (status == KV_OK)
+		status = saga_lease_may_claim(&r->lease, r->saga, err);
 	if (status != KV_OK)
 		return status;
 	/* After a pause, the record that was read may be a successor's. */
-	if (lease_remaining_ms(&r->lease) == 0)
+	if (lease_remaining_ms(&r->lease.near) == 0)
 		return KV_CONDITION_FAILED;
 	struct kv_saga claimed = *r->saga;
 	claimed.attempts++;
-	status = save(r, &claimed, err);
+	status = save(r, &claimed, /* goes_on= */ true, err);
 	while (status == KV_OK && !saga_is_finished(r->saga)) {
-		struct kv_attempt attempt = {.lease = &r->lease, .result_size_max = output_size_max(r->saga)};
+		struct kv_attempt attempt = saga_lease_attempt(&r->lease, r->saga);
+		attempt.result_size_max = output_size_max(r->saga);
 		status = take_step(r, &attempt, err);
 		buf_release(&attempt.result);
 	}
@@ -218,16 +221,10 @@ static enum kv_status work(struct saga_run *r, struct kv_error *err)
 static enum kv_status work_under_lease(struct saga_run *r, const char *id, struct kv_error *err)
 {
 	CANCEL_POSTPONED;
-	CLEANUP(buf_release) struct buf key = BUF_INIT;
-	CLEANUP(kv_item_release) struct kv_item present = {0};
-	char holder[RECIPE_HOLDER_SIZE];
-	enum kv_status status = saga_key(&key, r->type.name, SAGA_LEASE, id, err);
-	KV_ASSERT(status == KV_OK);
-	lease_init(&r->lease, &r->site, recipe_slice(&key), recipe_holder(holder), r->type.ttl_ms);
-	status = lease_try(&r->lease, &present, err);
+	enum kv_status status = saga_lease_try(&r->lease, &r->site, r->saga, r->type.ttl_ms, err);
 	if (status == KV_OK)
 		status = work(r, err);
-	(void)lease_release(&r->lease, NULL);
+	saga_lease_release(&r->lease);
 	if (status == KV_CONDITION_FAILED)
 		(void)recipe_error(err, status, "another worker has saga \"%.80s\", or this one has lost its lease",
 				   id);
@@ -279,8 +276,15 @@ enum kv_status kv_saga_resume(struct kv_client *client, const struct kv_saga_typ
 	struct saga_resumption all = {.client = client, .type = type};
 	enum kv_status status = check_type(type, &t, err);
 	if (status == KV_OK) {
-		struct kv_options options = site_options(&(struct site){client, t.bucket, t.timeout_ms});
+		const struct site site = {client, t.bucket, t.timeout_ms};
+		struct kv_options options = site_options(&site);
 		status = kv_saga_list(client, &options, t.name, /* finished= */ false, resume_one, &all, err);
+
+		/* The sagas that have a quorum must not wait for the others. The error stands, since some may be missed. */
+		if (recipe_may_lack_quorum(status)) {
+			all.unfinished = 0;
+			(void)saga_list_candidates(&site, t.name, resume_one, &all);
+		}
 	}
 	if (ret_unfinished)
 		*ret_unfinished = all.unfinished;

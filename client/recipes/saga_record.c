@@ -2,6 +2,7 @@
 #include "client/recipes/saga_record.h"
 
 #include "base/bytes.h"
+#include "base/hlc.h"
 
 #define MAGIC "kv-saga\1"
 
@@ -11,7 +12,9 @@ struct decoded {
 	const char *step_names[KV_SAGA_STEPS_MAX];
 	struct kv_slice outputs[KV_SAGA_STEPS_MAX];
 	char worker[RECIPE_HOLDER_SIZE];
-	char bytes[]; /* the key, a NUL and the value */
+	bool is_barred;
+	bool has_own_ttl; /* SAGA_TTL_MS */
+	char bytes[];     /* the key, a NUL and the value */
 };
 
 const char *kv_saga_state_name(enum kv_saga_state state)
@@ -47,7 +50,14 @@ static void put_bytes(struct buf *out, struct kv_slice bytes)
 
 static void put_text(struct buf *out, const char *text) { put_bytes(out, kv_slice_of(text, strlen(text) + 1)); }
 
-void saga_encode(struct buf *out, const struct kv_saga *saga)
+static void put_step_name(struct buf *out, const char *name, bool is_barred)
+{
+	char text[KV_SAGA_NAME_SIZE_MAX + sizeof SAGA_BAR];
+	snprintf(text, sizeof text, "%s%s", name, is_barred ? SAGA_BAR : "");
+	put_text(out, text);
+}
+
+void saga_encode(struct buf *out, const struct kv_saga *saga, bool is_barred)
 {
 	KV_ASSERT(saga->step_count <= KV_SAGA_STEPS_MAX);
 	KV_ASSERT(saga_is_finished(saga) ? saga->step == saga->step_count : saga->step < saga->step_count);
@@ -63,7 +73,7 @@ void saga_encode(struct buf *out, const struct kv_saga *saga)
 	put_text(out, saga->failure);
 	put_text(out, saga->error);
 	for (uint32_t i = 0; i < saga->step_count; i++) {
-		put_text(out, saga->step_names[i]);
+		put_step_name(out, saga->step_names[i], is_barred && i == 0);
 		put_bytes(out, saga->outputs[i]);
 	}
 }
@@ -109,6 +119,16 @@ static bool decode_value(struct decoded *d, struct slice value)
 	       (saga_is_finished(saga) ? saga->step == saga->step_count : saga->step < saga->step_count);
 }
 
+/** Takes the bar off the name of the first step, in place. */
+static void decode_bar(struct decoded *d)
+{
+	const char *name = d->saga.step_count > 0 ? d->step_names[0] : "";
+	size_t size = strlen(name);
+	d->is_barred = size > strlen(SAGA_BAR) && strcmp(name + size - strlen(SAGA_BAR), SAGA_BAR) == 0;
+	if (d->is_barred)
+		d->bytes[(size_t)(name - d->bytes) + size - strlen(SAGA_BAR)] = '\0';
+}
+
 /** Splits the key in place. */
 static bool decode_key(struct decoded *d, size_t size)
 {
@@ -136,6 +156,7 @@ enum kv_status saga_decode(struct kv_slice key, struct kv_slice value, struct kv
 		memcpy(copy, value.data, value.size);
 	d->saga = (struct kv_saga){.step_names = d->step_names, .outputs = d->outputs, .worker = d->worker};
 	if (decode_key(d, key.size) && decode_value(d, slice_of(copy, value.size))) {
+		decode_bar(d);
 		*ret_saga = &d->saga;
 		return KV_OK;
 	}
@@ -144,6 +165,24 @@ enum kv_status saga_decode(struct kv_slice key, struct kv_slice value, struct kv
 			   "\"%.*s\" is not a saga of this release; delete the key if it is other data",
 			   RECIPE_SHOW(key));
 	return KV_CORRUPT;
+}
+
+void saga_set_expiry(struct kv_saga *saga, struct kv_version version, uint64_t expires_ms)
+{
+	/* A restore keeps the expiry and gives a new version, so the difference is not exact. */
+	uint64_t limit_ms = hlc_ms(version.hlc) + (SAGA_TTL_MS + RECIPE_TTL_MS_MAX) / 2;
+	container_of(saga, struct decoded, saga)->has_own_ttl = expires_ms != 0 && expires_ms < limit_ms;
+}
+
+bool saga_may_have_old_worker(const struct kv_saga *saga)
+{
+	KV_ASSERT(!saga_is_finished(saga));
+	return saga->attempts > 0 && !container_of(saga, const struct decoded, saga)->has_own_ttl;
+}
+
+bool saga_is_barred(const struct kv_saga *saga)
+{
+	return container_of(saga, const struct decoded, saga)->is_barred;
 }
 
 void saga_set_worker(struct kv_saga *saga, struct kv_slice worker)
@@ -171,5 +210,8 @@ enum kv_status saga_read(const struct site *site, struct kv_slice key, struct kv
 		return status;
 	if (ret_version)
 		*ret_version = item.version;
-	return saga_decode(key, item.value, ret_saga, err);
+	status = saga_decode(key, item.value, ret_saga, err);
+	if (status == KV_OK)
+		saga_set_expiry(*ret_saga, item.version, item.expires_ms);
+	return status;
 }

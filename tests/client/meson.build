@@ -28,5 +28,6 @@ python_tests += {
   'replies': {'args': [files('replies.py'), kvctl, kvd]},
   'service': {'args': [files('service.py'), kvctl, kvd, example_service], 'suite': ['cli', 'slow']},
   'session_crash': {'args': [files('session_crash.py'), kvctl, kvd, levels_driver]},
+  'recipes_outage': {'args': [files('recipes_outage.py'), kvctl, kvd, recipes_programs[0]], 'suite': ['cli', 'slow']},
   'wire_retry': {'args': [files('wire_retry.py'), kvctl, kvd]},
 }

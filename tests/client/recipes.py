@@ -128,10 +128,21 @@ def leadership_passes_on_and_fences_the_old_leader(ctl):
     check_holders(ctl, 'elect')
 
 
-def a_rate_limit_is_shared_and_takes_one_request_a_decision(ctl):
+def check_rate_limit(ctl, recipe):
+    """A process that is killed between the two requests of a decision has used its unit up."""
     def check(story):
-        equal([int(line[1]) for line in story.before + story.successor + story.after], [4, 3, 2, 1, 0])
-    equal(len(ctl.check_stories('rate', check)), 5 * len(SIGNALS))
+        number, step = story.key.split('-')[-2:]
+        wasted = [4 - int(step) // 2 + 1] if number == 'SIGKILL' and int(step) % 2 == 0 else []
+        left = sorted(int(line[1]) for line in story.before + story.successor + story.after)
+        equal(len(left + wasted), 5)
+        if int(step) % 2 == 1 or wasted:
+            equal(sorted(left + wasted), [0, 1, 2, 3, 4])
+    equal(len(ctl.check_stories(recipe, check)), 2 * 5 * len(SIGNALS))
+
+
+def a_rate_limit_is_shared_and_takes_one_request_a_decision_with_a_tag(ctl):
+    check_rate_limit(ctl, 'rate')
+    equal(steps_of(ctl.drive('rate', '{tagged}')), 5)
 
 
 def a_sliding_window_never_has_more_than_the_limit(ctl):
@@ -146,10 +157,7 @@ def a_sliding_window_never_has_more_than_the_limit(ctl):
     for start, _ in units:
         within = [unit for unit in units if start <= unit[0] and unit[1] <= start + window_ms]
         equal((within, len(within) <= limit), (within, True))
-
-    def check(story):
-        equal([int(line[1]) for line in story.before + story.successor + story.after], [4, 3, 2, 1, 0])
-    equal(len(ctl.check_stories('rate-sliding', check)), limit * len(SIGNALS))
+    check_rate_limit(ctl, 'rate-sliding')
 
 
 def all_callers_of_a_handler_get_one_result(ctl):
@@ -300,7 +308,7 @@ def main():
     tests = [the_examples_run, a_lock_passes_on_and_fences_its_old_holder,
              leadership_passes_on_and_fences_the_old_leader, another_worker_completes_a_saga,
              another_worker_compensates_a_saga, all_callers_of_a_handler_get_one_result,
-             a_rate_limit_is_shared_and_takes_one_request_a_decision,
+             a_rate_limit_is_shared_and_takes_one_request_a_decision_with_a_tag,
              a_sliding_window_never_has_more_than_the_limit,
              kvctl_finds_a_stuck_saga_which_outlives_the_ttl_of_its_bucket,
              waiters_are_served_in_order_and_a_dead_one_is_passed,

@@ -6,7 +6,7 @@
  *
  * A step is each request of the main thread, and the moment before each effect. The build compiles the recipes into this
  * program with their requests renamed to the stepped_ functions, and takes everything else from the shared library.
- * Effects are lines appended to LOG.
+ * Effects are lines appended to LOG. DRIVER_ATTEMPTS in the environment sets retry_attempts.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -331,14 +331,19 @@ static enum kv_step_result act(struct kv_attempt *attempt, const struct kv_saga 
 
 static const struct kv_saga_step saga_steps[] = {{"a", act, act}, {"b", act, act}, {"c", act, NULL}};
 
-/** "saga" completes, "saga-fails" is compensated after step b, and "saga-stuck" cannot compensate step a. */
+/**
+ * "saga" completes, "saga-fails" is compensated after step b, and "saga-stuck" cannot compensate step a. "saga-direct" is
+ * compensated without a listing, and "saga-start" is not run.
+ */
 static enum kv_status run_saga(void)
 {
 	struct kv_saga_type type = KV_SAGA_TYPE_INIT(name, saga_steps, ARRAY_SIZE(saga_steps));
 	type.bucket = bucket;
 	type.ttl_ms = ttl_ms;
 	enum kv_status status = kv_saga_start(client, &type, "id", kv_slice_str("x"), &err);
-	if (status == KV_OK && strcmp(recipe, "saga-stuck") == 0)
+	if (status == KV_OK && strcmp(recipe, "saga-start") == 0)
+		return KV_OK;
+	if (status == KV_OK && (strcmp(recipe, "saga-stuck") == 0 || strcmp(recipe, "saga-direct") == 0))
 		return kv_saga_run(client, &type, "id", NULL, &err);
 	size_t unfinished;
 	while (status == KV_OK && (status = kv_saga_resume(client, &type, &unfinished, &err)) == KV_OK &&
@@ -500,7 +505,8 @@ int main(int argc, char **argv)
 	struct kv_config *config = kv_config_new();
 	KV_ASSERT(kv_config_set(config, "endpoints", getenv("KVCTL_ENDPOINTS"), &err) == KV_OK);
 	KV_ASSERT(kv_config_set(config, "timeout_ms", timeout, &err) == KV_OK);
-	KV_ASSERT(kv_config_set(config, "retry_attempts", "16", &err) == KV_OK);
+	const char *attempts = getenv("DRIVER_ATTEMPTS");
+	KV_ASSERT(kv_config_set(config, "retry_attempts", attempts ? attempts : "16", &err) == KV_OK);
 	KV_ASSERT(kv_open(config, &client, &err) == KV_OK);
 	kv_config_free(config);
 	enum kv_status status = KV_UNSUPPORTED;

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Waiting for the stages of an outage at level available."""
+"""Waiting for the stages of an outage at level available, and losing two of five nodes."""
 
 import contextlib
+import itertools
 
 from helpers.cluster import wait_for
 from helpers.resp import PATIENCE, connect, get
@@ -31,3 +32,24 @@ def until_losers(c, count):
         status = c.json('status')
         return status['held_writes'] == 0 and sum(node['held_losers'] for node in status['nodes']) == count
     wait_for(f'{count} losers', counted, PATIENCE)
+
+
+FIVE, SURVIVORS, LOST = ('n1', 'n2', 'n3', 'n4', 'n5'), ('n1', 'n2', 'n3'), ('n4', 'n5')
+
+
+def keeps_quorum(c, key):
+    """Whether KEY has a quorum without the nodes in LOST."""
+    return not set(LOST) <= set(c.json('partition', 'locate', key)['nodes'])
+
+
+def names_where(pattern, count, condition):
+    """The first COUNT names that PATTERN makes of a number, and that meet CONDITION."""
+    return list(itertools.islice(filter(condition, map(pattern.format, range(1000))), count))
+
+
+def lose_two_of_five(c):
+    for node in LOST:
+        c.kill(node)
+    for node in SURVIVORS:
+        wait_for(f'{node} to miss them',
+                 lambda: '\nkvd_partitions_without_quorum 0\n' not in get(c, node, '/metrics')[1], PATIENCE)

@@ -12,6 +12,8 @@
  * kv_close: to stop one that waits, use on_wait where there is one, or a short wait_ms in a loop. Release every lock
  * before kv_close, or in the kv_work_async function that acquired it.
  *
+ * A call needs a quorum only of the key that it names, or of its saga's record.
+ *
  * Locks, handlers and sagas are held by a lease: a key with a time to live, which a thread of the library renews. A
  * process that is paused or cut off loses its lease and may notice late. Pass the fencing token with your writes
  * (kv_options.fence), so that they are refused once a successor has written. In a child of fork() a lease is lost:
@@ -144,10 +146,9 @@ struct kv_rate_decision {
 };
 
 /**
- * Asks for COST units, from 1 to the limit, in one request. KV_OK means that there is a decision, which may be a
- * refusal. In a fixed window refused units count too, so asking for more than remain uses it up. It uses the keys that
- * begin with KEY and ".kv-rate/". With slices, also the errors
- * of kv_txn_commit.
+ * Asks for COST units, from 1 to the limit. KV_OK means that there is a decision, which may be a refusal. In a fixed
+ * window refused units count too, so asking for more than remain uses it up. It uses the keys that begin with KEY and
+ * ".kv-rate/", in at most two requests, or in one if KEY has a {tag}. With slices, also the errors of kv_txn_commit.
  */
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, struct kv_rate_decision *ret_decision, struct kv_error *err);
