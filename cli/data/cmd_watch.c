@@ -29,7 +29,8 @@ struct follower {
 	struct buf cursor; /* after the last event that was handled */
 	uint64_t changes;  /* events with a key so far */
 	usec_t event_us;   /* when the last event came */
-	bool out_of_touch; /* the user was told that no node serves the watch */
+	bool in_outage;    /* no node serves all of the watch */
+	bool out_of_touch; /* the user was told so */
 	bool dropped;      /* the bucket is gone, so no cursor is of use */
 };
 
@@ -195,6 +196,22 @@ static int take_up_to_limit(struct follower *f, const struct kv_event *event)
 
 /* ---- The watch ---- */
 
+static void report_outage(struct follower *f, const char *why)
+{
+	if (f->in_outage && !f->out_of_touch)
+		ctl_say(f->ctl, "%s", why);
+	f->out_of_touch = f->in_outage;
+}
+
+/** An event alone does not end an outage, because the keys that have a quorum go on. The reason for one comes with the next wait. */
+static void take_outage(struct follower *f, enum kv_event_type type)
+{
+	f->in_outage = type == KV_EVENT_UNAVAILABLE;
+	if (!f->in_outage && f->out_of_touch)
+		ctl_say(f->ctl, "the watch has resumed");
+	f->out_of_touch = false;
+}
+
 static int step(struct follower *f)
 {
 	const struct ctl *ctl = f->ctl;
@@ -206,9 +223,13 @@ static int step(struct follower *f)
 	f->dropped = status == KV_REFUSED;
 	if (status != KV_OK && status != KV_DEADLINE && status != KV_UNAVAILABLE)
 		return ctl_fail(ctl, NULL, &err);
-	if (f->out_of_touch != (status == KV_UNAVAILABLE))
-		ctl_say(ctl, "%s", f->out_of_touch ? "the watch has resumed" : err.message);
-	f->out_of_touch = status == KV_UNAVAILABLE;
+	if (status == KV_OK && (event.type == KV_EVENT_UNAVAILABLE || event.type == KV_EVENT_RESUMED)) {
+		take_outage(f, event.type);
+		return GO_ON;
+	}
+
+	report_outage(f, status == KV_OK ? "some keys have no quorum, and their events wait; see 'kvctl status'"
+					 : err.message);
 	if (status == KV_OK)
 		return take_up_to_limit(f, &event);
 	if (ctl->args.within_ms == 0 || (clock_mono_us() - f->event_us) / USEC_PER_MSEC < ctl->args.within_ms)
@@ -245,6 +266,7 @@ static int establish(struct follower *f)
 	options.initial = args->initial;
 	options.keys_only = args->keys_only;
 	options.progress = true;
+	options.outages = true;
 	/* Only a whole page moves the cursor, so a run that stops at --limit must get through one. */
 	options.page_items = has_command(ctl) ? COMMAND_PAGE_ITEMS : PAGE_ITEMS;
 	if (args->limit != 0)

@@ -41,6 +41,7 @@ struct kv_watch {
 	bool progress_due;             /* before the page's events */
 	enum kv_event_type outage_due; /* before that: an outage has begun or ended; 0: neither */
 	uint64_t mark_given;           /* the number of the last mark */
+	bool in_outage;                /* the last poll failed, or said that some keys have no quorum */
 	bool over;                     /* `trouble` is final */
 	struct kv_error trouble;       /* of the last poll */
 
@@ -141,7 +142,7 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	bool failed = w->trouble.status != KV_OK;
 	uint64_t mark = w->mark_wanted;
 	mark = mark > w->mark_given ? mark : 0;
-	uint32_t park_ms = failed ? POLL_JUDGED_MS : POLL_PARK_MS;
+	uint32_t park_ms = w->in_outage ? POLL_JUDGED_MS : POLL_PARK_MS;
 	poll_init(r, OP_WATCH, w->established ? park_ms : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
@@ -170,12 +171,14 @@ static void take_poll(struct kv_watch *w, bool final)
 {
 	struct request *r = &w->request;
 	bool failed = r->error.status != KV_OK;
-	if (w->options.outages && w->established && !final && failed != (w->trouble.status != KV_OK))
-		w->outage_due = failed ? KV_EVENT_UNAVAILABLE : KV_EVENT_RESUMED;
+	bool is_partial = poll_reports_outage(r), in_outage = failed || is_partial;
+	if (w->options.outages && (w->established || !failed) && !final && in_outage != w->in_outage)
+		w->outage_due = in_outage ? KV_EVENT_UNAVAILABLE : KV_EVENT_RESUMED;
+	w->in_outage = in_outage;
 	w->trouble = r->error;
 	if (failed) {
 		reply_unref(TAKE_PTR(r->reply));
-		w->home = NULL;
+		w->home = is_partial ? r->served_by : NULL;
 		w->over = final || !w->established;
 		return;
 	}
@@ -341,7 +344,10 @@ enum kv_status kv_watch_next(struct kv_watch *w, uint32_t wait_ms, struct kv_eve
 		return client_ok(err);
 	if (w->over)
 		return report_trouble(w, err);
-	if (w->trouble.status != KV_OK)
+	if (w->in_outage && w->home)
+		return client_error(err, KV_UNAVAILABLE,
+				    "some keys have no quorum, and their events wait; see 'kvctl status'");
+	if (w->in_outage)
 		return client_error(err, KV_UNAVAILABLE, "no node can serve the watch at present: %.190s",
 				    w->trouble.message);
 	return client_error(err, KV_DEADLINE, "no event arrived within %u ms", wait_ms);

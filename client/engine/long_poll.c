@@ -2,6 +2,7 @@
 #include "client/engine/long_poll.h"
 
 #include "client/engine/engine.h"
+#include "client/engine/request_inside.h"
 
 /* A poll that starts a watch with a short time-out cannot wait for the keep-alive, and is timed like any read. */
 static bool is_parked_poll(const struct request *r)
@@ -40,9 +41,20 @@ static uint32_t park_left_ms(const struct request *r, uint32_t left_ms)
 	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, least_ms));
 }
 
+bool poll_reports_outage(const struct request *r)
+{
+	return r->reply && r->reply->msg.opcode == OP_WATCH && r->reply->msg.result.staleness_ms > 0;
+}
+
 /* KV_AGAIN: the node had no room for the reply. That is no failure: the poll returns there in its turn, with all its time. */
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
+	/* Another node would repeat the events since the outage began. */
+	if (a->status == KV_UNAVAILABLE && poll_reports_outage(r)) {
+		request_finish(r, /* answered_in_doubt= */ false);
+		return;
+	}
+
 	/* A watch is to hear of an outage as soon as no node is left to ask. */
 	r->last_round = r->msg.opcode == OP_WATCH && r->park_ms > POLL_AT_ONCE_MS && a->status == KV_UNAVAILABLE;
 	if (a->status != KV_AGAIN) {

@@ -28,6 +28,9 @@ enum {
 void poll_init(struct request *r, uint16_t opcode, uint32_t park_ms, bool after_failure,
 	       void (*done)(struct request *r));
 
+/** True if R's last reply says that some watched keys have no quorum. After a refusal, no other node would do better. */
+bool poll_reports_outage(const struct request *r);
+
 /** In `done`: true if R failed in a way that another poll cannot fix. */
 bool poll_is_final(const struct request *r);
 

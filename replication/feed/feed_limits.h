@@ -51,8 +51,9 @@
 #define WATCH_WINDOW_MAX     256u
 #define WATCH_DIRTY_MIN      4u /* changed keys that a watch can always hold */
 #define WATCH_DIRTY_MAX      1024u
-#define WATCH_DIRTY_BYTES    (16u << 20) /* of all watches, beyond their minimum */
-#define WATCH_GIVEN_MAX      (1u << 18)  /* events that are remembered, to drop the notes of other replicas */
+#define WATCH_STUCK_MAX      (WATCH_DIRTY_MAX / 4) /* of them, while they have no quorum */
+#define WATCH_DIRTY_BYTES    (16u << 20)           /* of all watches, beyond their minimum */
+#define WATCH_GIVEN_MAX      (1u << 18) /* events that are remembered, to drop the notes of other replicas */
 
 /* The archive. */
 #define ARCHIVE_RETENTION_MS                                                                                       \

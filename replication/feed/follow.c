@@ -195,26 +195,39 @@ static bool is_silent(const struct node_core *core, const struct followed_node *
 	return silent;
 }
 
-/** True if some partition has no quorum that answers. Its writes could then go unnoticed for as long as that lasts. */
-static bool is_impaired(const struct node_core *core, const struct follow *f)
+/** The number of partitions that have no quorum that answers. Their writes could go unnoticed for as long as that lasts. */
+static uint32_t count_impaired(const struct node_core *core, const struct follow *f)
 {
 	bool silent[NODES_MAX], any = false;
 	for (node_id i = 0; i < f->node_count; i++) {
 		silent[i] = is_silent(core, &f->nodes[i]);
 		any |= silent[i];
 	}
+	uint32_t count = 0;
 	for (uint32_t p = 0; any && p < core->map->desc.partitions; p++) {
 		struct row row = cluster_map_row(core->map, (uint16_t)p);
 		uint32_t heard = 0;
 		for (uint32_t i = 0; i < row.count; i++)
 			heard |= silent[row.nodes[i]] ? 0 : 1u << i;
 		if (!row_old_majority(&row, heard))
-			return true;
+			count++;
 	}
-	return false;
+	return count;
 }
 
-bool follow_is_settled(const struct node_core *core, const struct follow *f)
+bool follow_hears_quorum(const struct node_core *core, const struct follow *f, struct slice key)
+{
+	if (f->impaired == 0)
+		return true;
+
+	const struct row row = core_locate(core, key).row;
+	uint32_t heard = 0;
+	for (uint32_t i = 0; i < row.count; i++)
+		heard |= is_silent(core, &f->nodes[row.nodes[i]]) ? 0 : 1u << i;
+	return row_old_majority(&row, heard);
+}
+
+bool follow_is_settled(const struct node_core *core, const struct follow *f, bool is_impaired)
 {
 	bool patient = core->now.mono_us < f->began_us + distance_allow_us(core, FEED_SETTLE_US, 2), all = true;
 	for (node_id i = 0; i < f->node_count; i++) {
@@ -224,7 +237,7 @@ bool follow_is_settled(const struct node_core *core, const struct follow *f)
 			return false;
 		all = false;
 	}
-	return all || (f->judged_us != 0 && !f->impaired);
+	return all || (f->judged_us != 0 && !is_impaired);
 }
 
 static void on_barrier(struct node_core *core, struct core_call *call, const struct msg *m)
@@ -287,9 +300,11 @@ static void follow_tick(struct node_core *core, struct follow *f)
 	if (core->now.mono_us < MAX(f->judged_us, f->began_us) + FEED_JUDGE_US)
 		return;
 	f->judged_us = core->now.mono_us;
-	bool was_impaired = f->impaired;
-	f->impaired = is_impaired(core, f);
-	if (f->impaired && !was_impaired)
+	uint32_t before = f->impaired;
+	f->impaired = count_impaired(core, f);
+	if (before == 0)
+		f->impaired_us = core->now.mono_us;
+	if (f->impaired != before)
 		watches_wake(core, f);
 }
 

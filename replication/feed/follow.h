@@ -46,7 +46,8 @@ struct follow {
 	uint32_t tenure; /* the newest in the map */
 	uint64_t barrier_last;
 	usec_t began_us, judged_us;
-	bool impaired; /* too many replicas of some partition are silent */
+	uint32_t impaired;  /* partitions of which too many replicas are silent */
+	usec_t impaired_us; /* since when there have been some */
 	/* For watch.c. */
 	struct ilist watches;
 	struct prefix_size *sizes;
@@ -74,8 +75,11 @@ struct follow *follow_open(struct node_core *core, uint64_t bucket);
  */
 void follow_hurry(struct node_core *core, struct follow *f, usec_t until_us);
 
-/** True once every node that can be expected to answer has done so. */
-bool follow_is_settled(const struct node_core *core, const struct follow *f);
+/** False if F is impaired in the partition of KEY. */
+bool follow_hears_quorum(const struct node_core *core, const struct follow *f, struct slice key);
+
+/** True once every node that can be expected to answer has done so. IS_IMPAIRED: a partition that matters lacks a quorum. */
+bool follow_is_settled(const struct node_core *core, const struct follow *f, bool is_impaired);
 
 /** Names the present, for follow_pass_barrier. */
 static inline uint64_t follow_new_barrier(struct follow *f) { return ++f->barrier_last; }

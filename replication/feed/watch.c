@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/key_place.h"
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
 #include "replication/model/intent.h"
 #include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/isolation.h"
 
 #define WATCH_STRAGGLERS_MAX 2u                    /* running reads that a page drops after WATCH_GATHER_US */
 #define WATCH_GATHER_BUSY_US (200 * USEC_PER_MSEC) /* it waits so long for more of them */
 #define WATCH_GATHER_TRIPS   4u /* further, after reads were dropped: for the rest of such a read, and the next */
-
-static const char impaired_text[] =
-	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
 
 void watches_init(struct node_core *core)
 {
@@ -250,19 +249,49 @@ static enum kv_status admit(const struct node_core *core, uint64_t bucket, const
 	return KV_REFUSED;
 }
 
-static bool is_impaired(const struct watch *w) { return w->follow->impaired || w->poll.failing; }
+static bool has_one_partition(const struct watch *w) { return w->one_key || key_has_tag(watch_prefix(w)); }
+
+bool watch_is_impaired(const struct node_core *core, const struct watch *w)
+{
+	if (w->follow->impaired == 0)
+		return false;
+
+	return !has_one_partition(w) || !follow_hears_quorum(core, w->follow, watch_prefix(w));
+}
+
+uint32_t watch_outage_ms(const struct node_core *core, const struct watch *w)
+{
+	bool is_impaired = watch_is_impaired(core, w);
+	if (!is_impaired && w->follow->judged_us != 0)
+		return 0;
+
+	usec_t impaired_us = is_impaired ? core->now.mono_us - w->follow->impaired_us : 0;
+	if (impaired_us >= WATCH_IMPAIRED_US)
+		return (uint32_t)MIN((FEED_SILENT_US + impaired_us) / USEC_PER_MSEC, (usec_t)UINT32_MAX);
+
+	/* A new follower cannot tell an outage from nodes that have yet to answer, but the failure detector can. */
+	bool lacks_quorum = has_one_partition(w)
+				    ? !isolation_has_quorum(core, core_locate(core, watch_prefix(w)).partition)
+				    : isolation_count(core) > 0;
+	return lacks_quorum ? (uint32_t)(FEED_SILENT_US / USEC_PER_MSEC) : 0;
+}
+
+static bool is_impaired(const struct node_core *core, const struct watch *w)
+{
+	return watch_is_impaired(core, w) || w->poll.failing;
+}
 
 static void finish(struct node_core *core, struct watch *w)
 {
 	struct poll *p = &w->poll;
 	const char *text = NULL;
-	bool stuck =
-		w->stage == WATCH_NEW || (is_impaired(w) && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
+	bool stuck = w->stage == WATCH_NEW ||
+		     (is_impaired(core, w) && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
 	enum kv_status status = p->count > 0 ? KV_OK : admit(core, w->follow->bucket, &text);
 	if (status != KV_OK)
 		watch_refuse(core, p->client, p->id, status, text);
 	else if (p->count == 0 && stuck)
-		watch_refuse(core, p->client, p->id, KV_UNAVAILABLE, impaired_text);
+		watch_reply_outage(core, w);
 	else
 		watch_reply_send(core, w);
 	close_poll(core, w);
@@ -295,11 +324,12 @@ static usec_t end_us(const struct node_core *core, const struct watch *w)
 	const struct poll *p = &w->poll;
 	if (w->stage == WATCH_NEW)
 		return p->arrived_us + distance_allow_us(core, FEED_FIRST_US, 3);
-	if (p->count == 0 && p->may_want_mark && !is_impaired(w) && w->reading_count == 0 &&
+	if (p->count == 0 && p->may_want_mark && !is_impaired(core, w) && w->reading_count == 0 &&
 	    !watch_nodes_are_fetched(w))
 		return MIN(p->deadline_us, p->arrived_us + MARK_NOTICE_US);
 	if (p->count == 0)
-		return is_impaired(w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US) : p->deadline_us;
+		return is_impaired(core, w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US)
+					    : p->deadline_us;
 	/* The notes that other replicas have of its events would repeat them after a failover. */
 	bool fetches = watch_nodes_are_fetched(w);
 	if (!fetches && (p->full || p->count >= p->limit || (!w->listing && w->reading_count == 0)))
@@ -316,7 +346,8 @@ static void advance(struct node_core *core, struct watch *w)
 {
 	KV_ASSERT(w->poll.open);
 	w->wake_us = USEC_NEVER;
-	if (w->stage != WATCH_RUNNING && follow_is_settled(core, w->follow) && !begin(core, w))
+	if (w->stage != WATCH_RUNNING && follow_is_settled(core, w->follow, watch_is_impaired(core, w)) &&
+	    !begin(core, w))
 		return;
 	if (core->now.mono_us >= end_us(core, w)) {
 		finish(core, w);

@@ -66,7 +66,7 @@ void watches_map_changed(struct node_core *core, struct follow *f);
 /** The index of NODE, which was removed, has passed to a new node. WHOLE: nobody has held it in between. */
 void watches_node_succeeded(struct node_core *core, struct follow *f, node_id node, bool whole);
 
-/** F has become impaired. */
+/** The number of partitions in which F is impaired has changed. */
 void watches_wake(struct node_core *core, struct follow *f);
 
 #endif

@@ -146,6 +146,12 @@ void watch_make_due(struct node_core *core, struct watch *w);
 /** The same at AT_US. Only while it is looked at. */
 static inline void watch_wake_at(struct watch *w, usec_t at_us) { w->wake_us = MIN(w->wake_us, at_us); }
 
+/** True if the follower hears no quorum of some partition in which W can have keys. */
+bool watch_is_impaired(const struct node_core *core, const struct watch *w);
+
+/** For how long changes of some of W's keys may have gone unnoticed, and at least 1; 0 if there is no outage. */
+uint32_t watch_outage_ms(const struct node_core *core, const struct watch *w);
+
 /** Notes may have been missed: drops all that the watch knows. */
 void watch_lose(struct node_core *core, struct watch *w);
 
@@ -181,6 +187,10 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 /** The watch is to fetch the note with STAMP again. */
 void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t stamp,
 		       usec_t rest_us);
+
+/** The same, but not before another partition has its quorum again. Only if watch_nodes_can_park. */
+void watch_nodes_park(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp);
+bool watch_nodes_can_park(const struct watch *w, node_id node, uint32_t from_core);
 
 /** True unless notes of NODE were lost, skipped or put off. */
 bool watch_nodes_has_all_notes(const struct watch *w, node_id node);
@@ -272,6 +282,9 @@ uint32_t watch_cluster(const struct node_core *core);
 
 /** Answers the poll with its events and the cursor. */
 void watch_reply_send(struct node_core *core, struct watch *w);
+
+/** Answers the poll with the news that some of its keys have no quorum. */
+void watch_reply_outage(struct node_core *core, struct watch *w);
 void watch_refuse(struct node_core *core, uint64_t client, uint64_t id, enum kv_status status, const char *text);
 
 #endif

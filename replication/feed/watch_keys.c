@@ -10,6 +10,7 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/isolation.h"
 
 enum { GIVEN_WAYS = 4 };
 
@@ -462,6 +463,30 @@ static node_id choose_via(struct node_core *core, const struct dirty *d)
 	return best ? best->node : key_read_replica(core, blob_slice(d->read), d->rest_us != 0);
 }
 
+/** A watch keeps some keys that wait for their quorum, because their notes may be deleted meanwhile. More would crowd out the others. */
+static void park_if_crowded(struct node_core *core, struct dirty *d)
+{
+	struct watch *w = d->watch;
+	if (w->dirty_count <= WATCH_STUCK_MAX && watch_keys_have_room(core, w))
+		return;
+	for (const struct tell *t = d->tells; t != d->tells + d->count; t++) {
+		if (!watch_nodes_can_park(w, t->node, t->core))
+			return;
+	}
+
+	for (const struct tell *t = d->tells; t != d->tells + d->count; t++)
+		watch_nodes_park(w, t->node, t->core, t->stamp);
+	dirty_free(core, d);
+}
+
+/** A read of such a key would fail, and take the place of one that works. */
+static bool is_stuck(const struct node_core *core, const struct dirty *d)
+{
+	const struct slice key = blob_slice(d->read);
+	return !follow_hears_quorum(core, d->watch->follow, key) &&
+	       !isolation_has_quorum(core, core_locate(core, key).partition);
+}
+
 void watch_keys_read(struct node_core *core, struct watch *w)
 {
 	uint32_t window = MIN(w->window, w->poll.limit);
@@ -471,6 +496,11 @@ void watch_keys_read(struct node_core *core, struct watch *w)
 		if (core->feed->reads.count >= FEED_READS_MAX) {
 			watch_wake_at(w, core->now.mono_us + TICK_US);
 			return;
+		}
+		if (!w->mark && is_stuck(core, d)) {
+			watch_wake_at(w, core->now.mono_us + FEED_JUDGE_US);
+			park_if_crowded(core, d);
+			continue;
 		}
 		d->via = d->rest_us <= core->now.mono_us ? choose_via(core, d) : NODE_NONE;
 		if (d->via == NODE_NONE) {

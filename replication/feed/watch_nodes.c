@@ -21,6 +21,8 @@ struct lag {
 	uint32_t core;
 	hlc_t from, until;
 	usec_t rest_us;
+	uint32_t
+		parked; /* not 0: it is read once fewer partitions are impaired. Beside it, the journal may have an ordinary lag */
 };
 
 static bool is_removed(uint8_t state) { return state == CURSOR_GONE || state == CURSOR_DONE; }
@@ -32,11 +34,11 @@ static void lag_free(struct node_core *core, struct lag *lag)
 	free(lag);
 }
 
-static struct lag *find_lag(const struct watch *w, node_id node, uint32_t from_core)
+static struct lag *find_lag(const struct watch *w, node_id node, uint32_t from_core, bool is_parked)
 {
 	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
 		struct lag *lag = container_of(link, struct lag, link);
-		if (lag->node == node && lag->core == from_core)
+		if (lag->node == node && lag->core == from_core && (lag->parked != 0) == is_parked)
 			return lag;
 	}
 	return NULL;
@@ -47,7 +49,7 @@ static struct lag *add_lag(struct node_core *core, struct watch *w, node_id node
 {
 	KV_ASSERT(from < until);
 	watch_make_due(core, w);
-	struct lag *lag = find_lag(w, node, from_core);
+	struct lag *lag = find_lag(w, node, from_core, /* is_parked= */ false);
 	if (!lag) {
 		lag = xmalloc(sizeof *lag);
 		*lag = (struct lag){.watch = w, .node = node, .core = from_core, .from = from};
@@ -104,6 +106,43 @@ void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, ui
 	hlc_t until = MAX(stamp, w->follow->nodes[node].sources[from_core]->position);
 	struct lag *lag = add_lag(core, w, node, from_core, stamp - 1, until);
 	lag->rest_us = MAX(lag->rest_us, core->now.mono_us + rest_us);
+}
+
+bool watch_nodes_can_park(const struct watch *w, node_id node, uint32_t from_core)
+{
+	const struct watch_node *n = &w->nodes[node];
+	return n->joined && !n->resharded && from_core < w->follow->nodes[node].count;
+}
+
+void watch_nodes_park(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp)
+{
+	KV_ASSERT(w->follow->impaired > 0 && watch_nodes_can_park(w, node, from_core));
+	struct lag *lag = find_lag(w, node, from_core, /* is_parked= */ true);
+	if (!lag) {
+		lag = xmalloc(sizeof *lag);
+		*lag = (struct lag){.watch = w, .node = node, .core = from_core, .from = stamp - 1, .until = stamp};
+		ilist_push_back(&w->lags, &lag->link);
+	}
+	lag->parked = MAX(lag->parked, w->follow->impaired);
+	lag->from = MIN(lag->from, stamp - 1);
+	lag->until = MAX(lag->until, MAX(stamp, w->follow->nodes[node].sources[from_core]->position));
+}
+
+static void unpark(struct node_core *core, struct watch *w)
+{
+	for (struct ilink *link = ilist_first(&w->lags), *next; link; link = next) {
+		struct lag *lag = container_of(link, struct lag, link);
+		next = ilist_next(&w->lags, link);
+		if (lag->parked == 0)
+			continue;
+
+		if (w->follow->impaired >= lag->parked) {
+			lag->parked = w->follow->impaired;
+		} else {
+			add_lag(core, w, lag->node, lag->core, lag->from, lag->until);
+			lag_free(core, lag);
+		}
+	}
 }
 
 bool watch_nodes_has_all_notes(const struct watch *w, node_id node)
@@ -270,8 +309,13 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 
 static hlc_t core_position(const struct watch *w, node_id node, uint32_t from_core)
 {
-	const struct lag *lag = find_lag(w, node, from_core);
-	return MIN(w->follow->nodes[node].sources[from_core]->position, lag ? lag->from : HLC_NEVER);
+	hlc_t position = w->follow->nodes[node].sources[from_core]->position;
+	for (const struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		const struct lag *lag = container_of(link, const struct lag, link);
+		if (lag->node == node && lag->core == from_core)
+			position = MIN(position, lag->from);
+	}
+	return position;
 }
 
 bool watch_nodes_have_given(const struct watch *w, node_id node, uint32_t from_core, hlc_t position)
@@ -456,8 +500,11 @@ bool watch_nodes_are_fetched(const struct watch *w)
 
 void watch_nodes_catch_up(struct node_core *core, struct watch *w)
 {
+	unpark(core, w);
+
 	/* All replicas of a key are read together, so that its event is made once. */
-	if (!ilist_is_empty(&w->lags) && !w->follow->impaired && !follow_is_settled(core, w->follow)) {
+	if (!ilist_is_empty(&w->lags) && w->follow->impaired == 0 &&
+	    !follow_is_settled(core, w->follow, /* is_impaired= */ false)) {
 		watch_wake_at(w, core->now.mono_us + TICK_US);
 		return;
 	}
@@ -466,7 +513,7 @@ void watch_nodes_catch_up(struct node_core *core, struct watch *w)
 		return;
 	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
 		struct lag *lag = container_of(link, struct lag, link);
-		if (call_is_running(&lag->call))
+		if (lag->parked != 0 || call_is_running(&lag->call))
 			continue;
 		if (lag->rest_us > core->now.mono_us || !detector_is_reachable(core, lag->node)) {
 			watch_wake_at(w, MAX(lag->rest_us, core->now.mono_us + FEED_REST_US));

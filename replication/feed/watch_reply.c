@@ -4,6 +4,8 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/model/page_limits.h"
 #include "replication/model/page_set.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/isolation.h"
 #include "replication/peers/reply_clock.h"
 
 _Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= WATCH_CURSOR_SIZE_MAX,
@@ -133,8 +135,46 @@ void watch_reply_send(struct node_core *core, struct watch *w)
 	m->result = (struct msg_result){.item_count = p->count,
 					.items = items,
 					.cursor = make_cursor(core, w),
+					.staleness_ms = watch_outage_ms(core, w),
 					.all_buckets = w->mark != NULL};
 	core_reply(core, p->client, m);
+}
+
+/** False if the nodes that this one cannot reach seem to be down for all. */
+static bool others_may_do_better(const struct node_core *core)
+{
+	if (isolation_count(core) == 0 || isolation_find(core))
+		return true;
+
+	for (node_id i = 0; i < core->map->desc.node_count; i++) {
+		if (!detector_is_reachable(core, i) && detector_others_hear(core, i))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * A key without a quorum holds the cursor back. Only this node remembers the events that it has delivered since, and any other would
+ * repeat them. So the client is to stay, unless it has something to gain.
+ */
+void watch_reply_outage(struct node_core *core, struct watch *w)
+{
+	static const char here[] =
+		"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
+	static const char everywhere[] =
+		"some partitions have no quorum, so the events of their keys wait; see 'kvctl status'";
+	if (w->stage == WATCH_NEW || !watch_is_impaired(core, w) || others_may_do_better(core)) {
+		watch_refuse(core, w->poll.client, w->poll.id, KV_UNAVAILABLE, here);
+		return;
+	}
+
+	uint32_t outage_ms = watch_outage_ms(core, w);
+	struct msg *m = core_msg(core, OP_WATCH, w->poll.id, /* reply= */ true);
+	m->result = (struct msg_result){.status = KV_UNAVAILABLE,
+					.message = slice_str(everywhere),
+					.retry_after_ms = OVERLOAD_RETRY_MS,
+					.staleness_ms = MAX(outage_ms, 1u)};
+	core_reply(core, w->poll.client, m);
 }
 
 void watch_refuse(struct node_core *core, uint64_t client, uint64_t id, enum kv_status status, const char *text)

@@ -82,8 +82,9 @@ struct kv_watch_options {
 	 * changes. A consumer that saves its cursor needs this to keep it within the bucket's retention. */
 	bool progress;
 	uint8_t reserved[4];
-	/* Deliver KV_EVENT_UNAVAILABLE when no node can serve the watch, and KV_EVENT_RESUMED when one does again.
-	 * A cache needs this to know that it may be stale. A lost quorum is noticed after about five seconds. */
+	/* Deliver KV_EVENT_UNAVAILABLE when no node can serve all of the watch, and KV_EVENT_RESUMED when one does
+	 * again. A cache needs this to know that it may be stale. A lost quorum is noticed after about five
+	 * seconds. */
 	bool outages;
 	uint8_t unused[7];
 };
@@ -107,8 +108,8 @@ enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_opt
  * Returns the next event, which is valid until the next kv_watch_next or kv_watch_close. One thread may call it at
  * a time. WAIT_MS 0 does not wait.
  *
- * KV_DEADLINE: no event arrived within WAIT_MS. KV_UNAVAILABLE: the same, and no node can serve the watch at
- * present, for example without a quorum. After these two the watch goes on.
+ * KV_DEADLINE: no event arrived within WAIT_MS. KV_UNAVAILABLE: the same, and no node can serve all of the watch at
+ * present. The events of keys that have a quorum may still arrive. After these two the watch goes on.
  * Any other error has ended it, and is returned again by later calls.
  */
 enum kv_status kv_watch_next(struct kv_watch *watch, uint32_t wait_ms, struct kv_event *ret_event,
