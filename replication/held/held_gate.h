@@ -12,7 +12,7 @@
  *
  * That is not enough just after an outage. A node that was away does not know who holds writes, and the holder needs some heartbeats to
  * see its quorum. So for HELD_RETURN_US, a request at level available also asks the replicas that have not reported yet, and gets
- * KV_NOT_READY rather than overtake a held write. A node that refuses connections is not waited for.
+ * KV_NOT_READY rather than overtake a held write. A node whose link has failed cannot be asked, and is not waited for.
  *
  * The gate keeps a copy of the request. Nothing passes through it while no node holds anything.
  */

@@ -198,6 +198,8 @@ static void on_closed(void *owner, struct conn *c)
 	free(TAKE_PTR(c->claim));
 	free(TAKE_PTR(c->caller));
 	free(TAKE_PTR(c->auth_wait));
+	if (c->life != 0 && c->has_said_fin)
+		lives_hang_up(&s->server->lives, c->peer, c->life, clock_mono_us());
 	if (c->life != 0)
 		lives_leave(&s->server->lives, c->peer, c->life);
 }

@@ -89,6 +89,23 @@ void lives_leave(struct lives *l, node_id node, uint64_t start)
 	pthread_mutex_unlock(&l->mutex);
 }
 
+void lives_hang_up(struct lives *l, node_id node, uint64_t start, usec_t now_us)
+{
+	KV_ASSERT(node < NODES_MAX);
+	struct life *life = &l->nodes[node];
+	if (start == start_of(life))
+		atomic_store_explicit(&life->hung_up_us, now_us, memory_order_relaxed);
+}
+
+bool lives_has_hung_up(const struct lives *l, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	const struct life *life = &l->nodes[node];
+	usec_t hung_up_us = atomic_load_explicit(&life->hung_up_us, memory_order_relaxed);
+	return hung_up_us != 0 &&
+	       atomic_load_explicit(&life->heard_us, memory_order_relaxed) <= hung_up_us + LIFE_CLOSING_US;
+}
+
 bool lives_hear(struct lives *l, node_id node, uint64_t start, usec_t now_us)
 {
 	KV_ASSERT(node < NODES_MAX);

@@ -19,13 +19,15 @@
 #include "proto/msg.h"
 #include "server/disk/commit.h"
 
-#define LIFE_HEARD_US (2 * USEC_PER_SEC) /* a node says something every PING_INTERVAL_US */
+#define LIFE_HEARD_US   (2 * USEC_PER_SEC)    /* a node says something every PING_INTERVAL_US */
+#define LIFE_CLOSING_US (100 * USEC_PER_MSEC) /* within which the connections of a process that ends are closed */
 
 struct life {
-	_Atomic uint64_t start;  /* the latest incarnation that was let in; 0: none yet */
-	uint64_t nonce;          /* of the process that had it */
-	_Atomic usec_t heard_us; /* its last message */
-	uint32_t open;           /* its connections */
+	_Atomic uint64_t start;    /* the latest incarnation that was let in; 0: none yet */
+	uint64_t nonce;            /* of the process that had it */
+	_Atomic usec_t heard_us;   /* its last message */
+	_Atomic usec_t hung_up_us; /* when it last closed a connection itself; 0: never */
+	uint32_t open;             /* its connections */
 };
 
 struct lives {
@@ -46,6 +48,12 @@ enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64
 /** A connection of it was let in; it ended. True: no connection of that start was let in before, and lives_save is due. */
 MUST_USE bool lives_enter(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us);
 void lives_leave(struct lives *l, node_id node, uint64_t start);
+
+/** It has closed a connection in good order, as its kernel does when it exits or is killed. A firewall only drops, rejects or resets. */
+void lives_hang_up(struct lives *l, node_id node, uint64_t start, usec_t now_us);
+
+/** True if that was the last thing that came from NODE. */
+bool lives_has_hung_up(const struct lives *l, node_id node);
 
 /** It said something. False: a later start of the node was let in since, and this one is not to be listened to. */
 MUST_USE bool lives_hear(struct lives *l, node_id node, uint64_t start, usec_t now_us);

@@ -92,6 +92,7 @@ struct conn {
 	const struct conn_stream *stream; /* NULL: the native protocol */
 	void *session;                    /* the stream's */
 	bool input_ended;                 /* stream: the client sends no more, but may wait for replies */
+	bool has_said_fin;                /* a peer has closed it, and not by a reset */
 	struct transport transport;       /* private, and all below */
 	bool awaits_end;                  /* by conn_await_end */
 	bool held;                        /* by conn_hold */

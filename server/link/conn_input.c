@@ -425,6 +425,14 @@ static void end_input(struct conn *c)
 	conn_wake(c);
 }
 
+/** After a reset the socket is no longer connected, while after a FIN it stays so until this side closes it. */
+static bool is_reset(const struct conn *c)
+{
+	struct sockaddr_storage address;
+	socklen_t size = sizeof address;
+	return getpeername(c->transport.fd, (struct sockaddr *)&address, &size) != 0;
+}
+
 /** Reads once: the rest of a kept frame into its place, all else into the scratch buffer. True if the socket may have more. */
 static bool read_once(struct conn *c)
 {
@@ -445,6 +453,7 @@ static bool read_once(struct conn *c)
 	size_t size;
 	int first = gap > 0 ? 0 : 1;
 	enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
+	c->has_said_fin = result == TRANSPORT_CLOSED && c->kind == HELLO_PEER && !is_reset(c);
 	if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls)
 		refuse_handshake(c);
 	else if (result == TRANSPORT_CLOSED && c->stream && (c->state == CONN_OPEN || c->writing))

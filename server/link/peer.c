@@ -34,7 +34,7 @@ struct peer_link {
 	uint64_t attempt;              /* counts them: tells if a call has ended the connection */
 	struct address_lookup *lookup; /* of the name, under way; perhaps since an earlier attempt */
 	uint32_t failures;             /* in a row */
-	bool is_absent;                /* see peer_is_absent */
+	bool is_refused;               /* see peer_is_refused */
 	struct address_list addresses; /* of this attempt, dialled in turn */
 	uint32_t dialled;              /* how many of them */
 	uint32_t at;                   /* index of the present one */
@@ -101,7 +101,7 @@ static void retry_in(struct peer_link *link, usec_t wait_us)
 static void fail(struct peer_link *link, const char *why, usec_t wait_us)
 {
 	bool dialling = link->state == LINK_CONNECTING || link->state == LINK_GREETING;
-	link->is_absent = false;
+	link->is_refused = false;
 	if (dialling && link->dialled < link->addresses.count) {
 		if (link->state == LINK_GREETING) {
 			snprintf(link->refusal, sizeof link->refusal, "%s", why);
@@ -336,7 +336,7 @@ static void on_readable(evutil_socket_t fd, short what, void *data)
 static void fail_to_connect(struct peer_link *link, int code)
 {
 	fail(link, strerror(code), 0);
-	link->is_absent = code == ECONNREFUSED;
+	link->is_refused = code == ECONNREFUSED;
 }
 
 static void on_writable(evutil_socket_t fd, short what, void *data)
@@ -354,7 +354,7 @@ static void on_writable(evutil_socket_t fd, short what, void *data)
 		fail_to_connect(link, failed);
 		return;
 	}
-	link->is_absent = false;
+	link->is_refused = false;
 	if (link->unresolved[0])
 		loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
 	event_add(&link->read_event, NULL);
@@ -615,10 +615,10 @@ void peer_send(struct peer_set *set, node_id index, const struct msg *msg)
 	mark_dirty(link);
 }
 
-bool peer_is_absent(const struct peer_set *set, node_id index)
+bool peer_is_refused(const struct peer_set *set, node_id index)
 {
 	KV_ASSERT(index < PEER_LINKS);
-	return set->links[index] && set->links[index]->is_absent;
+	return set->links[index] && set->links[index]->is_refused;
 }
 
 void peer_set_flush(struct peer_set *set)

@@ -86,8 +86,8 @@ void peer_point(struct peer_set *set, node_id index, struct slice address);
 /** Queues a message for node INDEX; it leaves with the next peer_set_flush, or is dropped and counted. */
 void peer_send(struct peer_set *set, node_id index, const struct msg *msg);
 
-/** True if the last attempt found that nothing listens at the address of node INDEX. Silence would not show that the node is dead. */
-bool peer_is_absent(const struct peer_set *set, node_id index);
+/** True if the last attempt to connect to node INDEX was refused. The node may be alive, because a firewall can refuse too. */
+bool peer_is_refused(const struct peer_set *set, node_id index);
 
 /** End of a round: writes what is queued. */
 void peer_set_flush(struct peer_set *set);

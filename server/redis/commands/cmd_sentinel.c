@@ -31,7 +31,7 @@ static uint32_t write_members(const struct resp_session *s, bool as_replicas, st
 			continue;
 
 		/* This node is no Sentinel of its own, and a client would connect to any replica. */
-		if (as_replicas ? peer_is_absent(&s->shard->peers, i) : i == node_core_index(core))
+		if (as_replicas ? resp_sentinel_is_dead(s->shard, i) : i == node_core_index(core))
 			continue;
 
 		/* Clients forget a Sentinel that is down, so a node that may be at fault itself blames none. */

@@ -72,10 +72,16 @@ bool resp_sentinel_includes(const struct shard *shard, enum resp_master kind, no
 	return node_core_has(core, node) && (kind != MASTER_LOCAL || is_in_own_region(core, node));
 }
 
+/* A refusal alone may come from a firewall, and a live node also closes connections. */
+bool resp_sentinel_is_dead(const struct shard *shard, node_id node)
+{
+	return lives_has_hung_up(&shard->server->lives, node) && peer_is_refused(&shard->peers, node);
+}
+
 /** True if NODE does not respond, but may be alive behind a cut. */
 static bool is_silent(const struct shard *shard, node_id node)
 {
-	return !detector_is_reachable(shard->node.core, node) && !peer_is_absent(&shard->peers, node);
+	return !detector_is_reachable(shard->node.core, node) && !resp_sentinel_is_dead(shard, node);
 }
 
 static bool silent_nodes_may_have_quorum(const struct shard *shard)

@@ -37,6 +37,9 @@ MUST_USE bool resp_sentinel_endpoint(const struct shard *shard, node_id node, st
 /** True if NODE is a member, and one of the Sentinels of KIND. */
 bool resp_sentinel_includes(const struct shard *shard, enum resp_master kind, node_id node);
 
+/** True if the process of NODE has ended: it closed its connections, and its port refuses new ones. Any other node may be alive. */
+bool resp_sentinel_is_dead(const struct shard *shard, node_id node);
+
 /** Finds the master of KIND. Returns NULL, or in static storage why there is none. */
 const char *resp_sentinel_master(const struct shard *shard, enum resp_master kind, struct resp_endpoint *ret);
 
