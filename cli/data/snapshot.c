@@ -7,6 +7,7 @@
 #include "cli/text/interrupt.h"
 #include "collection/limits.h"
 #include "collection/page_key.h"
+#include "collection/page_place.h"
 
 struct copy {
 	struct kv_client *client;
@@ -192,8 +193,9 @@ enum kv_status snapshot_take(struct snapshot *s, struct kv_client *client, const
 struct snapshot_search {
 	struct coll_parts parts;
 	struct copy copy;
-	struct kv_item batch; /* the pages from number `first` on */
-	uint64_t first;
+	struct kv_item batch; /* the pages that were asked for last */
+	struct coll_ref asked[KV_ARCHIVE_PAGES_MAX];
+	size_t asked_count;
 	struct error error;
 };
 
@@ -205,13 +207,18 @@ static void read_any_page(struct coll_parts *parts, const struct coll_ref *ref, 
 	page_spool_read(s->copy.spool, ref, out);
 	if (out->size > 0 || s->error.status != KV_OK)
 		return;
-	if (!element_of(&s->batch, ref->number - s->first, &page)) {
-		struct coll_ref refs[KV_ARCHIVE_PAGES_MAX];
-		for (size_t i = 0; i < ARRAY_SIZE(refs); i++)
-			refs[i] = (struct coll_ref){ref->tree, .number = ref->number + i};
-		s->first = ref->number;
-		size_t count = ref->stamp == COLL_STAMP_ANY ? ARRAY_SIZE(refs) : 1;
-		if (ask(&s->copy, refs, count, &s->batch, &s->error) != KV_OK || !element_of(&s->batch, 0, &page))
+
+	size_t at = 0;
+	while (at < s->asked_count && s->asked[at].number != ref->number)
+		at++;
+	if (!element_of(&s->batch, at, &page)) {
+		s->asked_count = ref->stamp == COLL_STAMP_ANY ? ARRAY_SIZE(s->asked) : 1;
+		s->asked[0] = (struct coll_ref){ref->tree, .number = ref->number};
+		for (size_t i = 1; i < s->asked_count; i++)
+			s->asked[i] = (struct coll_ref){
+				ref->tree, .number = page_place_next(ref->tree, s->asked[i - 1].number + 1)};
+		if (ask(&s->copy, s->asked, s->asked_count, &s->batch, &s->error) != KV_OK ||
+		    !element_of(&s->batch, 0, &page))
 			return;
 	}
 	buf_append_slice(out, page.member);

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/key_place.h"
 #include "base/rng.h"
 #include "cli/ctl/rate_limit.h"
 #include "cli/data/redis_bucket.h"
@@ -42,6 +43,12 @@ void staging_begin(struct staging *s, struct kv_client *client, const struct kv_
 	s->options.timeout_ms = MAX(options->timeout_ms, (uint32_t)STAGING_TIMEOUT_MS);
 	buf_append(&s->name, key.data, MIN(key.size, (size_t)STAGING_KEY_START_MAX));
 	buf_printf(&s->name, "%s%016llx", STAGING_KEY_INFIX, (unsigned long long)rng_entropy());
+
+	/* The pages stay where they are written, so the staging key must be in the partition of the real one. */
+	const uint32_t count = STAGING_KEY_TAIL_SIZE - STAGING_KEY_INFIX_SIZE;
+	key_place_steer(buf_slice(&s->name), s->name.data + s->name.size - count, count, key_hash(key),
+			KEY_PLACE_BITS);
+
 	s->sender = (struct item_sender){
 		.client = client, .options = s->options, .key = buf_slice(&s->name), .type = type};
 	s->sender.options.ttl_ms = STAGING_TTL_MS;

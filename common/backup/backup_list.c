@@ -7,7 +7,7 @@
 #include "base/hash.h"
 
 /* The formats have the same fields. The number rises whenever an earlier release would misread the store. */
-enum { FORMAT_FIRST = 1, FORMAT = 8 };
+enum { FORMAT_FIRST = 1, FORMAT_LEVEL_11 = 8, FORMAT = 9 };
 
 enum { FILE_LINE_MIN = sizeof "file a 1 1" };
 
@@ -30,7 +30,8 @@ void backup_list_write(const struct backup_info *info, const struct backup_file 
 	size_t start = out->size;
 	uuid_format(&info->cluster, cluster);
 	uuid_format(&info->node, node);
-	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n", FORMAT, info->name, info->began_ms);
+	buf_printf(out, "kvd-backup %d\nname %s\nbegan_ms %" PRIu64 "\n",
+		   info->has_level_13 ? FORMAT : FORMAT_LEVEL_11, info->name, info->began_ms);
 	buf_printf(out, "cluster %s\nnode %s\nnode_name %s\n", cluster, node, info->node_name);
 	buf_printf(out, "map_epoch %" PRIu64 "\nkvd %s\n", info->map_epoch, info->version);
 	if (info->held)
@@ -126,6 +127,7 @@ enum kv_status backup_list_read(struct buf *text, struct backup_info *ret, struc
 		return KV_CORRUPT;
 	if (format < FORMAT_FIRST || format > FORMAT)
 		return KV_VERSION;
+	info.has_level_13 = format > FORMAT_LEVEL_11;
 	struct backup_file *files = xcalloc(text->size / FILE_LINE_MIN + 1, sizeof *files);
 	bool good = true;
 	while (good && (line = strtok_r(NULL, "\n", &rest)))

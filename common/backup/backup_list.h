@@ -23,6 +23,7 @@ struct backup_info {
 	uint64_t unrepaired; /* nonzero: deletes.keep_pages was on, so large collections may lack pages */
 	uint64_t size;       /* bytes of all files */
 	uint32_t files;
+	bool has_level_13; /* the store may have rows of that feature level, which release 0.11.0 would misread */
 };
 
 struct backup_file {

@@ -16,6 +16,7 @@
 #define FEATURE_LOCK_JOURNAL                                                                                       \
 	13 /* a lock is a promise in a journal, and the Redis port reuses its transaction records */
 #define FEATURE_FIELD_EXPIRY 13 /* the fields of a hash can expire */
+#define FEATURE_PLACED_KEYS  13 /* new pages and deletion lists are in the partition of the keys that they serve */
 
 /** The level at which a map that was written at STORED runs. Every node applies the same rule, so they need no agreement. */
 static inline uint64_t feature_level_raised(uint64_t stored)

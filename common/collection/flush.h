@@ -22,11 +22,12 @@ struct coll_flush {
 	enum value_type type;
 	struct slice value; /* a committed version */
 	const struct coll_pages *pages;
-	uint32_t page_size; /* at least COLL_PAGE_SIZE_MIN. It may differ from one flush to the next */
-	uint32_t budget;    /* pages to write or delete. Finishing what was begun can take about twice as many */
-	uint64_t stamp;     /* unique to this attempt, not 0 */
-	uint64_t tree;      /* the ID that a plain value gets, not 0 */
-	uint32_t effort;    /* work after which a conversion pauses, such as COLL_EFFORT; 0: never */
+	uint32_t page_size;  /* at least COLL_PAGE_SIZE_MIN. It may differ from one flush to the next */
+	uint32_t budget;     /* pages to write or delete. Finishing what was begun can take about twice as many */
+	uint64_t stamp;      /* unique to this attempt, not 0 */
+	uint64_t tree;       /* the ID that a plain value gets, not 0 */
+	uint32_t place_bits; /* for a tree that has had no page yet, as in page_place_start */
+	uint32_t effort;     /* work after which a conversion pauses, such as COLL_EFFORT; 0: never */
 
 	struct buf step; /* for coll_flush_apply. Empty: there is nothing to do */
 	uint32_t write_count;

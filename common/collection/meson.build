@@ -35,6 +35,7 @@ collection_sources = files(
   'operand.c',
   'order.c',
   'page.c',
+  'page_place.c',
   'parts.c',
   'patch.c',
   'rewrite.c',

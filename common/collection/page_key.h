@@ -5,7 +5,7 @@
  *   PAGE_KEY_PREFIX | the tree's ID | the page's number
  *
  * Both numbers are 16 lowercase hexadecimal digits. So a tree's keys are adjacent in the key index, and never contain a {tag}:
- * they spread over all partitions. Number 0 is the tree's anchor, whose value is the key of the root.
+ * the numbers decide their partition (page_place.h). Number 0 is the tree's anchor, whose value is the key of the root.
  * All of these values are strings without an expiry.
  */
 #ifndef KV_COLLECTION_PAGE_KEY_H

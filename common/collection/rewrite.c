@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/rewrite.h"
 
+#include "collection/page_place.h"
+
 enum { FANOUT_MIN = 4, FANOUT_MAX = 8, BYTES_PER_CHILD = 1024 };
 
 /** An inner node that is being changed. Each slot is a node with one child, and the changes that are buffered for it. */
@@ -173,11 +175,19 @@ static struct buf *add_write(struct coll_rewrite *r, uint64_t number)
 	return &f->writes[f->write_count++].bytes;
 }
 
+static uint64_t take_number(struct coll_rewrite *r)
+{
+	uint64_t from = r->root->next_page == 1 ? page_place_start(r->flush->place_bits) : r->root->next_page;
+	uint64_t number = page_place_next(r->root->tree, from);
+	r->root->next_page = number + 1;
+	return number;
+}
+
 /** Writes PAGE, completes CHILD as the reference to it, and adds that to MADE. */
 static void write_page(struct coll_rewrite *r, const struct coll_node *page, struct coll_child child,
 		       struct estate *estate, struct coll_node *made)
 {
-	child.number = estate->count > 0 ? estate->numbers[--estate->count] : r->root->next_page++;
+	child.number = estate->count > 0 ? estate->numbers[--estate->count] : take_number(r);
 	child.stamp = r->flush->stamp;
 	child.count = (uint32_t)page->count;
 	child.width = (uint8_t)page->child_count;

@@ -7,6 +7,7 @@
 #include "collection/builder.h"
 #include "collection/limits.h"
 #include "collection/node.h"
+#include "collection/page_place.h"
 #include "collection/stream_control.h"
 #include "collection/stream_mend.h"
 
@@ -241,10 +242,22 @@ static void name_children(const struct salvage_work *w, const struct coll_node *
 	}
 }
 
+static void load_all(struct salvage_work *w)
+{
+	const struct coll_root *root = &w->top.root;
+	uint64_t number = page_place_start_of(root->next_page);
+	for (uint32_t missed = 0; missed < NUMBERS_BEYOND; number++) {
+		number = page_place_next(root->tree, number);
+		if (load(w, number, COLL_STAMP_ANY))
+			missed = 0;
+		else if (number >= root->next_page)
+			missed++;
+	}
+}
+
 static void find_orphans(struct salvage_work *w)
 {
-	for (uint64_t number = 1, last = w->top.root.next_page; number < last + NUMBERS_BEYOND; number++)
-		last = load(w, number, COLL_STAMP_ANY) ? MAX(last, number) : last;
+	load_all(w);
 	for (struct hmap_node *node = hmap_first(&w->pages); node; node = hmap_next(&w->pages, node))
 		name_children(w, &container_of(node, struct salvage_page, by_number)->node);
 	w->orphans = xcalloc(w->pages.count + 1, sizeof *w->orphans);

@@ -3,14 +3,31 @@
 
 #include <inttypes.h>
 
+#include "proto/keyhash.h"
+
 _Static_assert(KEY_SIZE_MAX <= UINT16_MAX, "an entry has two bytes for the size of its key");
+
+_Static_assert(DELETION_LEAF == 0, "deletion_place clears the bits of the leaf");
+
+enum { ID_DIGITS = 16 };
+
+uint64_t deletion_place(uint64_t seed, struct slice key, uint32_t partitions)
+{
+	uint8_t bytes[DELETION_KEY_SIZE];
+	const struct deletion_name name = {.id = seed, .is_placed = true};
+	const uint32_t bits = (uint32_t)__builtin_ctz(partitions);
+	const uint64_t target = (uint64_t)hash_partition(key_hash(key), partitions) << (64 - bits);
+	return key_place_steer(deletion_key_make(name, DELETION_HEAD, bytes), bytes + DELETION_PREFIX_SIZE + 1,
+			       ID_DIGITS, target, bits + (uint32_t)__builtin_ctz(LEAVES_PER_PARTITION));
+}
 
 struct slice deletion_key_make(struct deletion_name name, uint32_t number, uint8_t bytes[DELETION_KEY_SIZE])
 {
 	char text[DELETION_KEY_SIZE + 1];
+	bool has_common_tag = number == DELETION_HEAD && !name.is_placed;
 	snprintf(text, sizeof text, "%s{%016" PRIx64 "}" STAGING_KEY_INFIX "%08" PRIx32 "%08" PRIx32,
-		 number == DELETION_HEAD ? DELETION_HEAD_PREFIX : DELETION_CHUNK_PREFIX, name.id, name.bucket,
-		 number);
+		 has_common_tag ? DELETION_HEAD_PREFIX : DELETION_CHUNK_PREFIX, name.id, name.bucket,
+		 name.is_placed ? number | DELETION_PLACED : number);
 	return slice_of(memcpy(bytes, text, DELETION_KEY_SIZE), DELETION_KEY_SIZE);
 }
 
@@ -32,10 +49,12 @@ bool deletion_key_parse(uint32_t bucket, struct slice key, struct deletion_name 
 		return false;
 	struct reader in = reader_of(key);
 	reader_take(&in, DELETION_PREFIX_SIZE + 1);
-	struct deletion_name name = {.id = take_digits(&in, 16)};
+	struct deletion_name name = {.id = take_digits(&in, ID_DIGITS)};
 	reader_take(&in, 1 + STAGING_KEY_INFIX_SIZE);
 	name.bucket = (uint32_t)take_digits(&in, 8);
 	uint32_t number = (uint32_t)take_digits(&in, 8);
+	name.is_placed = number & DELETION_PLACED;
+	number &= ~DELETION_PLACED;
 	if (bucket != deletion_key_bucket(name, number) ||
 	    !slice_equal(key, deletion_key_make(name, number, bytes)))
 		return false;

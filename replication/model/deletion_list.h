@@ -8,7 +8,9 @@
  *   head   number 0, in a bucket of the transaction: cutoff u64 | chunks u32. The commit sets the cutoff, which is 0 before
  *   chunk  numbers from 1, in TXN_BUCKET, which has no quota. For each key: bucket u32 | size u16 | key | 0, or 1 and a version
  *
- * All heads have one {tag}, so one leaf holds them. The chunks of a list share its ID as their tag.
+ * The chunks of a list share its ID as their tag, and the ID puts them in the partition of a key that the list deletes. The head of a
+ * *placed* list is with them: it has the chunks' prefix, and all numbers of the list have DELETION_PLACED added. Its ID also selects
+ * DELETION_LEAF, so that a backup's heads can be found. The other heads, as release 0.11.0 writes them, all have one tag, and so one leaf.
  * Pure; results point into the arguments.
  */
 #ifndef KV_REPLICATION_MODEL_DELETION_LIST_H
@@ -17,11 +19,14 @@
 #include "replication/model/intent.h"
 #include "schema/stored.h"
 
-enum { DELETION_HEAD = 0, DELETION_HEAD_SIZE = 12 };
+enum { DELETION_HEAD = 0, DELETION_HEAD_SIZE = 12, DELETION_LEAF = 0 };
+
+#define DELETION_PLACED (UINT32_C(1) << 31)
 
 struct deletion_name {
 	uint32_t bucket; /* of the head */
 	uint64_t id;
+	bool is_placed;
 };
 
 struct deletion_head {
@@ -35,6 +40,9 @@ struct deletion {
 	struct version
 		newest; /* a later write stays. To append, none stands for the last version before the cutoff */
 };
+
+/** An ID, made from a random SEED, that puts a list in the partition of KEY, of which the cluster has PARTITIONS. */
+uint64_t deletion_place(uint64_t seed, struct slice key, uint32_t partitions);
 
 /** The key of the head or of chunk NUMBER, written into BYTES. */
 struct slice deletion_key_make(struct deletion_name name, uint32_t number, uint8_t bytes[DELETION_KEY_SIZE]);

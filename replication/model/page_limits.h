@@ -21,6 +21,7 @@
 #define FLUSH_DEADLINE_US   (10 * USEC_PER_SEC)
 #define FLUSH_YIELD_US      100u                 /* between two slices of a conversion */
 #define FLUSH_REST_US       (50 * USEC_PER_MSEC) /* between flushes of a list, unless its root is half full */
+#define FLUSH_BLOCKED_US    (1 * USEC_PER_SEC)   /* between attempts at a tree whose pages have no quorum */
 #define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing, */
 #define FLUSH_DEFER_SIZE    (256u << 10)         /* and once more for so many of its bytes */
 

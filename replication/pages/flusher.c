@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/pages/flusher.h"
 
+#include "base/feature.h"
 #include "base/mutant.h"
 #include "collection/flush.h"
+#include "collection/page_place.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/pages/pages.h"
+#include "replication/peers/isolation.h"
 #include "replication/txn/commit_queue.h"
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/page_load.h"
@@ -15,11 +18,12 @@ struct flush {
 	struct ilink link; /* in the queue */
 	uint32_t bucket;
 	struct blob *key;
-	bool written;   /* since the round began */
-	bool defers;    /* another core is flushing */
-	bool rests;     /* see deserves_rest */
-	uint64_t stamp; /* of the root, when it was read last */
-	size_t size;    /* of the root, when this core saw it last */
+	bool written;    /* since the round began */
+	bool defers;     /* another core is flushing */
+	bool rests;      /* see deserves_rest */
+	bool is_blocked; /* the last round needed a page that has no quorum, so writers have nothing to wait for */
+	uint64_t stamp;  /* of the root, when it was read last */
+	size_t size;     /* of the root, when this core saw it last */
 	uint32_t failures;
 
 	bool full;
@@ -51,7 +55,7 @@ static struct flush *find(const struct node_core *core, uint32_t bucket, struct 
 bool flusher_is_at_work(const struct node_core *core, uint32_t bucket, struct slice key)
 {
 	const struct flush *f = find(core, bucket, key);
-	return f && !f->rests && !f->defers && !ilink_is_linked(&f->link);
+	return f && !f->rests && !f->defers && !f->is_blocked && !ilink_is_linked(&f->link);
 }
 
 /* ---- back-pressure ---- */
@@ -173,7 +177,7 @@ static void on_rested(struct node_core *core, struct txn_call *call, const struc
 		flush_free(core, f);
 }
 
-enum round_end { ROUND_IDLE, ROUND_FLUSHED, ROUND_DEFERRED, ROUND_FAILED };
+enum round_end { ROUND_IDLE, ROUND_FLUSHED, ROUND_DEFERRED, ROUND_BLOCKED, ROUND_FAILED };
 
 static void end_round(struct node_core *core, struct flush *f, enum round_end end)
 {
@@ -182,7 +186,11 @@ static void end_round(struct node_core *core, struct flush *f, enum round_end en
 	forget_plan(f);
 	f->defers = end == ROUND_DEFERRED || end == ROUND_FAILED;
 	f->failures = end == ROUND_FAILED ? f->failures + 1 : 0;
-	if (COVER_IF(f->rests, page_flush_rests)) {
+	f->is_blocked = end == ROUND_BLOCKED;
+	if (f->is_blocked) {
+		resume_writers(core, f);
+		txn_call_sleep(core, &f->call, core->now.mono_us + FLUSH_BLOCKED_US, enqueue);
+	} else if (COVER_IF(f->rests, page_flush_rests)) {
 		f->written = end == ROUND_FLUSHED;
 		txn_call_sleep(core, &f->call, core->now.mono_us + FLUSH_REST_US, on_rested);
 	} else if ((end == ROUND_IDLE && !f->written) || f->failures == FLUSH_FAILURES_MAX) {
@@ -260,6 +268,22 @@ static void commit(struct node_core *core, struct flush *f)
 	free(steps);
 }
 
+static bool page_has_quorum(const struct node_core *core, uint64_t tree, uint64_t number)
+{
+	uint8_t key[PAGE_KEY_SIZE];
+	return isolation_has_quorum(core, core_locate(core, page_key_make(tree, number, key)).partition);
+}
+
+/** The pages of a spread or renamed tree can lack a quorum while the root has one. The flush would lock the root in vain. */
+static bool pages_have_quorums(const struct node_core *core, const struct coll_flush *plan)
+{
+	for (uint32_t i = 0; i < plan->write_count; i++) {
+		if (!page_has_quorum(core, plan->tree, plan->writes[i].number))
+			return false;
+	}
+	return true;
+}
+
 static void plan(struct node_core *core, struct flush *f)
 {
 	page_set_rewind(&f->pages);
@@ -272,6 +296,8 @@ static void plan(struct node_core *core, struct flush *f)
 		end_round(core, f, ROUND_FAILED);
 	else if (f->plan.step.size == 0)
 		end_round(core, f, ROUND_IDLE);
+	else if (!pages_have_quorums(core, &f->plan))
+		end_round(core, f, ROUND_BLOCKED);
 	else if (has_rival(core, f))
 		end_round(core, f, ROUND_DEFERRED);
 	else
@@ -325,7 +351,10 @@ static void begin_plan(struct node_core *core, struct flush *f, enum value_type 
 				      .budget = budget_for(&root, value.size, page_size),
 				      .effort = COLL_EFFORT,
 				      .stamp = fresh_id(core)};
-	f->plan.tree = root.tree ? root.tree : fresh_id(core);
+
+	uint32_t bits = (uint32_t)__builtin_ctz(core->map->desc.partitions);
+	f->plan.tree = root.tree ? root.tree : page_place_tree(fresh_id(core), blob_slice(f->key), bits);
+	f->plan.place_bits = core->map->desc.feature_level >= FEATURE_PLACED_KEYS ? bits : 0;
 	plan(core, f);
 }
 
@@ -365,7 +394,7 @@ void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, siz
 	}
 	f->written = true;
 	f->size = size;
-	f->full |= core_root_is_full(core, size);
+	f->full |= !f->is_blocked && core_root_is_full(core, size);
 	if (f->rests && !deserves_rest(core, size)) {
 		txn_call_cancel(core, &f->call);
 		on_rested(core, &f->call, NULL);

@@ -56,15 +56,13 @@ static enum kv_status add_list(struct backup_deletions *d, const struct backup_s
 	return KV_OK;
 }
 
-enum kv_status backup_deletions_load(struct backup_deletions *d, const struct backup_source *sources, size_t count,
-				     struct error *err)
+/** Adds the lists whose heads are in one leaf. */
+static enum kv_status load_leaf(struct backup_deletions *d, const struct backup_source *sources, size_t count,
+				uint16_t partition, uint16_t leaf, struct error *err)
 {
 	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
-	uint64_t hash = key_hash(slice_str(DELETION_HEAD_PREFIX));
-	uint32_t partitions = sources->map->desc.partitions;
 	enum kv_status status = KV_OK;
-	d->arena = ARENA_INIT(SIZE_MAX);
-	keyspace_leaf_range(hash_partition(hash, partitions), hash_leaf(hash, partitions), &first, &end);
+	keyspace_leaf_range(partition, leaf, &first, &end);
 	for (const struct backup_source *s = sources; s != sources + count && status == KV_OK; s++) {
 		struct store_scan *scan = NULL;
 		enum kv_status read =
@@ -75,13 +73,26 @@ enum kv_status backup_deletions_load(struct backup_deletions *d, const struct ba
 			struct deletion_name name;
 			uint32_t number;
 			if (keyspace_data_parse(row.key, &key) &&
-			    deletion_key_parse(key.bucket, key.key, &name, &number))
+			    deletion_key_parse(key.bucket, key.key, &name, &number) && number == DELETION_HEAD)
 				status = add_list(d, sources, count, name, err);
 		}
 		store_scan_close(s->store, scan);
 		if (read != KV_OK)
 			status = error_set(err, read, "cannot read %.120s: %s", s->name, status_text(read));
 	}
+	return status;
+}
+
+enum kv_status backup_deletions_load(struct backup_deletions *d, const struct backup_source *sources, size_t count,
+				     struct error *err)
+{
+	uint64_t hash = key_hash(slice_str(DELETION_HEAD_PREFIX));
+	uint32_t partitions = sources->map->desc.partitions;
+	d->arena = ARENA_INIT(SIZE_MAX);
+	enum kv_status status =
+		load_leaf(d, sources, count, hash_partition(hash, partitions), hash_leaf(hash, partitions), err);
+	for (uint32_t partition = 0; partition < partitions && status == KV_OK; partition++)
+		status = load_leaf(d, sources, count, (uint16_t)partition, DELETION_LEAF, err);
 	return status;
 }
 

@@ -10,6 +10,7 @@
 
 #include "backup/backup_dir.h"
 #include "base/clock.h"
+#include "base/feature.h"
 #include "base/klog.h"
 #include "server/backup/backup_hold.h"
 #include "server/disk/map_store.h"
@@ -173,6 +174,7 @@ static enum kv_status describe(struct backups *b, struct backup_info *ret, struc
 				    .node = c->node,
 				    .map_epoch = map.epoch,
 				    .unrepaired = map.settings.keep_pages == SWITCH_ON,
+				    .has_level_13 = map.feature_level > LEVEL_ADOPTED,
 				    .held = b->held};
 	snprintf(ret->name, sizeof ret->name, "%s", b->name);
 	snprintf(ret->node_name, sizeof ret->node_name, "%s", c->node_name);

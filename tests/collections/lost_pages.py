@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Large collections that have lost pages, or whose pages are of different ages: errors, copies and the repair.
 
-usage: lost_pages.py KVCTL KVD      (TAP on stdout)
+The main cluster is formed at the feature level of release 0.11.0, so that its pages are spread over all partitions, and can be lost apart
+from their roots.
+
+usage: lost_pages.py KVCTL KVD KVD_BEFORE      (TAP on stdout)
 """
 
 import concurrent.futures
@@ -52,7 +55,7 @@ def surviving(c, suffix):
                 if b'n1' in c.must('partition', 'locate', key))
 
 
-def lose_partitions(c):
+def lose_partitions(c, kvd):
     create(c, 'data', '--quota', '1GiB')
     create(c, 'other')
     c.keys = {kind: surviving(c, kind) for kind in (*sample(1), 'string')}
@@ -62,6 +65,7 @@ def lose_partitions(c):
     for bucket in 'data', 'other':
         c.must('put', c.keys['string'], 'intact', '--bucket', bucket, *SLOW)
     c.must('repair', 'run', '--wait', seconds=PATIENCE)
+    c.environment['KVD'] = os.path.abspath(kvd)
     recover(c, SURVIVORS)
     load(c, 'other', {'deleted/set': sample(200)['set']})
     wait_for('its pages', lambda: usage(c, 'other')['bytes'] > 10_000)
@@ -241,9 +245,9 @@ def a_forced_promotion_asks_for_the_repair(c):
         claim(set(items), '<=', set(names))
 
 
-def main(kvctl, kvd):
-    with cluster(kvctl, kvd, nodes=5, partitions=32) as c:
-        lose_partitions(c)
+def main(kvctl, kvd, kvd_before):
+    with cluster(kvctl, kvd_before, nodes=5, partitions=32) as c:
+        lose_partitions(c, kvd)
         return run_tests([every_way_to_read_gets_a_final_error_with_the_key_and_the_cure,
                           doctor_and_a_dry_run_report_them, an_export_writes_all_other_keys,
                           both_copies_fail_their_checks_and_restore_what_is_left,
@@ -255,4 +259,4 @@ def main(kvctl, kvd):
 
 
 if __name__ == '__main__':
-    sys.exit(main(*sys.argv[1:3]))
+    sys.exit(main(*sys.argv[1:4]))

@@ -6,9 +6,9 @@
 static struct slice get(void *context, const struct coll_ref *ref)
 {
 	struct paged *p = context;
-	if (ref->number >= p->page_limit || p->pages[ref->number].bytes.size == 0)
+	if (paged_index(ref->number) >= p->page_limit || p->pages[paged_index(ref->number)].bytes.size == 0)
 		return slice_str("gone");
-	struct paged_page *page = &p->pages[ref->number];
+	struct paged_page *page = &p->pages[paged_index(ref->number)];
 	p->reads++;
 	if (!p->cold)
 		return buf_slice(&page->bytes);
@@ -161,6 +161,7 @@ enum coll_status paged_plan(struct paged *p, struct coll_flush *flush)
 				     .page_size = p->page_size,
 				     .budget = p->budget,
 				     .effort = p->effort,
+				     .place_bits = p->place_bits,
 				     .stamp = p->stamps,
 				     .tree = p->stamps + 1};
 	enum coll_status status;
@@ -181,12 +182,12 @@ bool paged_commit(struct paged *p, const struct coll_flush *flush)
 	p->writes_max = MAX(p->writes_max, flush->write_count);
 	for (uint32_t i = 0; i < flush->write_count; i++) {
 		const struct coll_page_write *write = &flush->writes[i];
-		if (write->number >= p->page_limit) {
-			p->pages = xrealloc(p->pages, 2 * write->number * sizeof *p->pages);
-			while (p->page_limit < 2 * write->number)
+		if (paged_index(write->number) >= p->page_limit) {
+			p->pages = xrealloc(p->pages, 2 * paged_index(write->number) * sizeof *p->pages);
+			while (p->page_limit < 2 * paged_index(write->number))
 				p->pages[p->page_limit++] = (struct paged_page){0};
 		}
-		struct buf *bytes = &p->pages[write->number].bytes;
+		struct buf *bytes = &p->pages[paged_index(write->number)].bytes;
 		KV_ASSERT(coll_page_stamp(buf_slice(bytes)) != flush->stamp);
 		KV_ASSERT(bytes->size > 0 || write->bytes.size > 0);
 		p->page_count = p->page_count + (write->bytes.size > 0) - (bytes->size > 0);
@@ -215,8 +216,8 @@ void paged_check(struct paged *p)
 	bool sound = !coll_is_root(p->type, value) || coll_children(value, 0, &refs);
 	for (size_t at = 0; sound && at < refs.size; at += sizeof ref) {
 		memcpy(&ref, refs.data + at, sizeof ref);
-		KV_ASSERT(ref.number < p->page_limit);
-		struct slice page = buf_slice(&p->pages[ref.number].bytes);
+		KV_ASSERT(paged_index(ref.number) < p->page_limit);
+		struct slice page = buf_slice(&p->pages[paged_index(ref.number)].bytes);
 		sound = coll_page_stamp(page) == ref.stamp && coll_children(page, 0, &refs);
 	}
 	KV_ASSERT(sound);

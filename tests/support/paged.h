@@ -23,7 +23,8 @@ struct paged {
 	bool exists;
 	struct buf value, reply;
 	struct coll_draft draft;
-	struct paged_page *pages; /* by number */
+	uint32_t place_bits;      /* of its flushes; may be set */
+	struct paged_page *pages; /* by paged_index */
 	uint64_t page_limit, stamps, seed;
 	struct coll_pages source;
 	uint64_t run, kept_since;
@@ -54,5 +55,8 @@ void paged_settle(struct paged *p);
 
 /** Asserts that the root names exactly the pages that exist. */
 void paged_check(struct paged *p);
+
+/** A page number without the byte that says how its tree is placed. */
+static inline uint32_t paged_index(uint64_t number) { return (uint32_t)number; }
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "base/arena.h"
 #include "base/cover.h"
+#include "base/feature.h"
 #include "base/mutant.h"
 #include "proto/scan_position.h"
 #include "replication/core/core.h"
@@ -353,10 +354,22 @@ static void on_put(struct resp_request *r, const struct msg *reply)
 
 static const struct resp_request_events put_events = {.build = build_put, .done = on_put};
 
+/** Puts the list beside the first key that it deletes. */
+static void name_list(struct resp_deletions *d)
+{
+	const struct map_desc *map = &d->engine->core->map->desc;
+	const struct resp_deletions_entry *e = d->first;
+	while (!e->deleted)
+		e = e->next;
+	d->list.name.id =
+		deletion_place(d->engine->host->secret(d->engine), slice_of(e->key, e->size), map->partitions);
+	d->list.name.is_placed = map->feature_level >= FEATURE_PLACED_KEYS;
+}
+
 static void put_head(struct resp_deletions *d)
 {
 	d->list.stage = STAGE_CHUNKS;
-	d->list.name.id = d->engine->host->secret(d->engine);
+	name_list(d);
 	d->list.unwritten = d->first;
 	buf_clear(&d->body);
 	deletion_head_encode(d->list.head, buf_extend(&d->body, DELETION_HEAD_SIZE));

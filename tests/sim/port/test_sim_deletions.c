@@ -195,11 +195,9 @@ static uint32_t start_script(struct world *w, const struct round *r)
 	return expected;
 }
 
-/** True if a quorum of the heads' partition would tell an archiver that it has no lock. */
-static bool allows_mark(struct sim *sim)
+/** True if a quorum of PARTITION would tell an archiver that it has no lock. */
+static bool is_unlocked(struct sim *sim, uint16_t partition)
 {
-	uint16_t partition =
-		hash_partition(key_hash(slice_str(DELETION_HEAD_PREFIX)), sim->maps.newest->desc.partitions);
 	const struct row row = cluster_map_row(sim->maps.newest, partition);
 	uint32_t clean = 0;
 	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
@@ -212,6 +210,31 @@ static bool allows_mark(struct sim *sim)
 		clean |= (uint32_t)!report.locked << position;
 	}
 	return row_majority(&row, clean);
+}
+
+static bool note_head(void *has_head, struct slice name, struct slice value)
+{
+	struct keyspace_key at;
+	struct deletion_name list;
+	uint32_t number;
+	if (keyspace_data_parse(name, &at) && deletion_key_parse(at.bucket, at.key, &list, &number))
+		((bool *)has_head)[at.partition] |= number == DELETION_HEAD;
+	return true;
+}
+
+/** True if that holds for each partition that has had the head of a list. */
+static bool allows_mark(struct sim *sim)
+{
+	bool has_head[PARTITIONS_MAX] = {0};
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		if (sim_node_is_member(n))
+			store_mem_foreach(n->store, STORE_DATA, note_head, has_head);
+	}
+	for (uint32_t partition = 0; partition < sim->maps.newest->desc.partitions; partition++) {
+		if (has_head[partition] && !is_unlocked(sim, (uint16_t)partition))
+			return false;
+	}
+	return true;
 }
 
 static void restart(struct sim *sim, const struct sim_node *only)

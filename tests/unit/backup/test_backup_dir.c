@@ -257,13 +257,14 @@ static enum kv_status read_format(int format, struct backup_info *ret)
 static void the_lists_of_all_releases_are_read_and_a_later_one_is_refused(void **state)
 {
 	struct backup_info info;
-	for (int format = 1; format <= 8; format++) {
+	for (int format = 1; format <= 9; format++) {
 		assert_int_equal(read_format(format, &info), KV_OK);
+		assert_int_equal(info.has_level_13, format == 9);
 		assert_string_equal(info.name, "nightly");
 		assert_memory_equal(&info.cluster, &some_info.cluster, sizeof info.cluster);
 		assert_true(info.map_epoch == 77 && info.files == 1 && info.size == 5);
 	}
-	assert_int_equal(read_format(9, &info), KV_VERSION);
+	assert_int_equal(read_format(10, &info), KV_VERSION);
 }
 
 int main(void)

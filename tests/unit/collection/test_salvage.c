@@ -8,7 +8,7 @@
 #include "collection/stream_control.h"
 #include "tests/support/paged.h"
 
-enum { SMALL_PAGE = 128, ITEMS = 300, PAGES_MAX = 1024, MIXES = 40 };
+enum { SMALL_PAGE = 128, ITEMS = 300, PAGES_MAX = 2048, MIXES = 40 };
 
 /** What is stored of a collection whose items are the numbers from 1. */
 struct wreck {
@@ -41,8 +41,8 @@ static int64_t number_of(enum value_type type, struct coll_item item)
 
 static void read_page(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
 {
-	if (ref->number < PAGES_MAX)
-		buf_append_slice(out, container_of(parts, struct wreck, parts)->pages[ref->number]);
+	if (paged_index(ref->number) < PAGES_MAX)
+		buf_append_slice(out, container_of(parts, struct wreck, parts)->pages[paged_index(ref->number)]);
 }
 
 static struct wreck wreck_of(struct paged *p)
@@ -112,6 +112,7 @@ static void so_do_many_lost_pages(void **state)
 	rng_init(&rng, 1);
 	for (enum value_type type = VALUE_HASH; type <= VALUE_STREAM; type++) {
 		PAGED(p, SMALL_PAGE);
+		p.place_bits = type % 2; /* so the strays of some are among numbers that were skipped */
 		add_items(&p, type, 1, ITEMS);
 		for (uint64_t mix = 0; mix <= MIXES; mix++) {
 			struct wreck w = wreck_of(&p);
