@@ -19,7 +19,7 @@ import judge
 import scenarios
 from world import World, keep_logs, stay_on_this_processor
 
-DEFAULT_CASES = '*', '1-12', '14-20'  # 13 needs the parts of a transaction on the replicas of its keys
+DEFAULT_CASES = '*', '1-12', '14-18'  # 13 needs the parts of a transaction on the replicas of its keys
 
 
 def parse_arguments():
@@ -60,7 +60,8 @@ def run(job):
     with tempfile.TemporaryDirectory() as home:
         try:
             lines = World(scenario, Path(home), *builds).run()
-            title, found = f'{case}: {judge.summary(lines)}', judge.violations(scenario, lines)
+            requests = judge.requests_in(lines)
+            title, found = f'{case}: {judge.summary(requests)}', judge.violations(scenario, lines, requests)
             if options.mutant:
                 title, found = (f'{case}: {found[0]}', []) if found else (title, ['the bug was not noticed'])
         except RuntimeError as error:

@@ -318,8 +318,8 @@ def late_events(scenario, requests, notes):
         yield f'{len(late)} writes were not watched within {EVENT_MS_MAX} ms, first from {late[0].start_ms:.0f} ms'
 
 
-def violations(scenario, lines):
-    requests, notes = requests_in(lines), notes_in(lines)
+def violations(scenario, lines, requests):
+    notes = notes_in(lines)
     load = [request for request in requests if request.kind not in BYSTANDERS]
     found = [line.replace('\t', ' of ') for line in lines if line.startswith('violation')]
     if len(load) != scenario.requests:
@@ -330,8 +330,8 @@ def violations(scenario, lines):
             *lost_leases(scenario, notes), *late_events(scenario, requests, notes)]
 
 
-def summary(lines):
-    requests = [request for request in requests_in(lines) if request.kind not in BYSTANDERS]
+def summary(requests):
+    requests = [request for request in requests if request.kind not in BYSTANDERS]
     times = sorted(request.took_ms for request in requests)
     end_ms = max(request.start_ms + request.took_ms for request in requests)
     return f'{len(times)} in {end_ms:.0f} ms, median {times[len(times) // 2]:.1f}, slowest {times[-1]:.0f}'

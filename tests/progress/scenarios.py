@@ -123,6 +123,8 @@ REGISTERS = 'get,put,weak_get,weak_put,del,create'
 TRANSACTIONS = 'append,add,transfer,audit,journal'
 COLLECTIONS = 'hset,sadd,push,pop'
 PORT = 'GET,SET,INCR,MSET'
+PORT_TRANSACTIONS = 'WIDE_MSET,WIDE_MGET,PIPELINE,MULTI'
+RECIPES = 'lock,rate,sliding,once,saga'
 SILENCES = 'kill stop freeze cut stall flap'.split()
 SLOWDOWNS = 'loss delay'.split()
 HANGS = 'disk shard mute'.split()
@@ -226,6 +228,7 @@ MINORITY = Scenario(nodes=5, fault='kill', victim=1, victims=2, fault_at_ms=200,
                     keys=60, spared_pct=100, requests=150, burst=3, period_ms=20)
 NAMED.update({
     'minority_transfers': MINORITY._replace(mix='transfer,audit,add', warm=0),
+    'minority_recipes': MINORITY._replace(mix=RECIPES, requests=60, period_ms=50),
     'minority_leaves_room_in_the_window': MINORITY._replace(mix='add,get', fault='freeze', fault_at_ms=0, clients=1,
                                                             spared_pct=0, keys=400, requests=400, burst=10,
                                                             quorum_bound_ms=200),
@@ -353,9 +356,6 @@ def regions_seed(seed):
                              calm_ms=0)
 
 
-WIDE_TRANSACTIONS = 'payroll,census'
-PORT_TRANSACTIONS = 'WIDE_MSET,WIDE_MGET,PIPELINE,MULTI'
-RECIPES = 'lock,rate,sliding,once,saga'
 MINORITY_STEPS_MAX = 3000  # on the keys of wide transactions, which keeps a seed short
 MINORITY_LOAD_MS = 4000  # of which the nodes need the first 1.5 s to notice the loss
 
@@ -372,7 +372,7 @@ def draw_minority_load(draw):
         return dict(mix=RECIPES, keys=draw.choice([8, 60]), requests=100)
 
     width = draw.choice([3, 8, 40, 140, 300])
-    kinds = f'{WIDE_TRANSACTIONS},payroll,transfer,add' if subject == 'wide' else f'{PORT_TRANSACTIONS},{PORT}'
+    kinds = 'payroll,census,payroll,transfer,add' if subject == 'wide' else f'{PORT_TRANSACTIONS},{PORT}'
     return dict(mix=kinds, width=width, keys=width * draw.choice([4, 40]),
                 requests=min(2 * MINORITY_STEPS_MAX // width, 200))
 

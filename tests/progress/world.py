@@ -54,7 +54,7 @@ class Machine(Host):
         self.home.mkdir()
         super().__init__(world.network, self.home, region)
         self.process = self.turn_time = None
-        self.busy_until = 0
+        self.busy_until = self.turn_count = 0
         self.ports = []
 
     def start(self, command, **variables):
@@ -78,6 +78,7 @@ class Machine(Host):
             self.wake()
             return
 
+        self.turn_count += 1
         if self.process:
             self.process.take_turn(self.clock.now, Order.RUN)
             if self.process.has_ended():
@@ -200,7 +201,8 @@ class World:
             self.start_node(i)
 
     def await_line(self, what, output):
-        self.run_until(what, lambda: select.select([output], [], [], 0)[0])
+        while not select.select([output], [], [], 0)[0]:
+            self.run_until(what, lambda count=self.caller.turn_count: self.caller.turn_count > count)
         output.recv(LINE_SIZE_MAX)
 
     def run_until(self, what, happened):
