@@ -13,8 +13,8 @@
 #include "cli/text/interrupt.h"
 
 /* Derived numbers lie between these two, like those that kv_bucket_create picks. */
-#define DERIVED_FIRST 0x80000000u
-#define DERIVED_END   RESTORE_VERIFY_FIRST
+#define DERIVED_FIRST 0x40000000u
+#define DERIVED_END   0x80000000u
 
 /** The names that the Redis port gives its databases, by number. */
 static const char *const database_names[] = {NULL,         "redis-db1",  "redis-db2",  "redis-db3",

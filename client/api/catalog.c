@@ -128,8 +128,8 @@ enum kv_status kv_bucket_create(struct kv_client *client, const char *name, cons
 				unsigned timeout_ms, uint32_t *ret_number, struct kv_error *err)
 {
 	for (int i = 0; i < PICKS_MAX; i++) {
-		uint32_t number = BUCKET_PICKED_FIRST +
-				  (uint32_t)(rng_entropy() % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
+		uint32_t number =
+			BUCKET_PICKED_FIRST + (uint32_t)(rng_entropy() % (BUCKET_PICKED_END - BUCKET_PICKED_FIRST));
 		enum kv_status status = find_key(client, number, timeout_ms, err);
 		if (status == KV_OK)
 			continue;

@@ -92,7 +92,8 @@
 
 /* The catalog of buckets, users and roles. */
 #define BUCKETS_MAX         1000u       /* with a name */
-#define BUCKET_PICKED_FIRST 0x80000000u /* new buckets get a random number from here to BUCKET_VERIFY_FIRST */
+#define BUCKET_PICKED_FIRST 0x40000000u /* new buckets get a random number from here */
+#define BUCKET_PICKED_END   0x80000000u /* to below this, since many Redis clients hold a database in an int */
 #define BUCKET_VERIFY_FIRST 0xF0000000u /* kvctl verify uses the numbers from here on */
 #define USERS_MAX           10000u
 #define ROLES_MAX           10000u

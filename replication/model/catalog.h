@@ -154,7 +154,7 @@ static inline bool catalog_is_spare(const struct catalog *c, uint32_t number)
 /** A number for a new bucket, made of random BITS. */
 static inline uint32_t catalog_pick_number(uint64_t bits)
 {
-	return BUCKET_PICKED_FIRST + (uint32_t)(bits % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
+	return BUCKET_PICKED_FIRST + (uint32_t)(bits % (BUCKET_PICKED_END - BUCKET_PICKED_FIRST));
 }
 
 /**
