@@ -9,6 +9,7 @@
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
 #include "cli/data/key_batch.h"
+#include "cli/data/redis_bucket.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
@@ -109,7 +110,10 @@ int cmd_get(struct ctl *ctl)
 		receipt_say(ctl, item.receipt);
 		trace_say(ctl, kv_item_timeline(&item));
 	}
-	return status == KV_OK ? check_whole(ctl, key, &item) : ctl_fail(ctl, key, &err);
+	int code = status == KV_OK ? check_whole(ctl, key, &item) : ctl_fail(ctl, key, &err);
+	if (status == KV_NOT_FOUND)
+		redis_bucket_hint(ctl, key);
+	return code;
 }
 
 int cmd_put(struct ctl *ctl)

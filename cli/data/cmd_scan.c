@@ -9,14 +9,17 @@
 
 enum { TABLE_ROWS = 1000, PAGE_ITEMS_MAX = 1000 };
 
-static json_t *entry_row(const struct ctl *ctl, const struct kv_entry *entry, enum kv_type type)
+static json_t *entry_row(const struct ctl *ctl, const struct kv_entry *entry, const struct kv_scan *scan)
 {
+	enum kv_type type = kv_scan_type(scan);
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(entry->key));
 	if (!ctl->args.keys_only && !entry->tombstone)
 		json_set_value(row, "value", "type", type, ctl_bytes(entry->value));
-	else if (type != KV_TYPE_STRING)
+	else if (!entry->tombstone)
 		json_set_text(row, "type", kv_type_name(type));
+	if (ctl->args.keys_only && !entry->tombstone && kv_scan_size(scan) != KV_SIZE_UNKNOWN)
+		json_set_number(row, "size", kv_scan_size(scan));
 	json_set_version(row, "version", entry->version);
 	if (entry->expires_ms)
 		json_set_number(row, "expires_ms", entry->expires_ms);
@@ -34,7 +37,10 @@ static void begin_scan_output(const struct ctl *ctl, struct output *out)
 {
 	static const struct output_column with_values[] = {
 		{"KEY", "key", COLUMN_RAW}, {"VERSION", "version", 0}, {"VALUE", "value", COLUMN_RAW}};
-	static const struct output_column keys[] = {{"KEY", "key", COLUMN_RAW}, {"VERSION", "version", 0}};
+	static const struct output_column keys[] = {{"KEY", "key", COLUMN_RAW},
+						    {"VERSION", "version", 0},
+						    {"TYPE", "type", 0},
+						    {"SIZE", "size", COLUMN_RIGHT}};
 	static const struct output_column raw[] = {{"KEY", "key", COLUMN_RAW},    {"VERSION", "version", 0},
 						   {"COPY", "copy", 0},           {"DELETED", "tombstone", 0},
 						   {"WEAK", "weak", 0},           {"STRONG", "strong", 0},
@@ -61,7 +67,7 @@ static enum kv_status list_entries(const struct ctl *ctl, struct kv_scan *scan, 
 		status = kv_scan_next(scan, &entry, err);
 		if (status != KV_OK)
 			break;
-		output_add(&out, entry_row(ctl, &entry, kv_scan_type(scan)));
+		output_add(&out, entry_row(ctl, &entry, scan));
 	}
 	output_end(&out);
 	return status;

@@ -2,6 +2,7 @@
 #include "cli/data/redis_bucket.h"
 
 #include <kv/catalog.h>
+#include <unistd.h>
 
 #include "cli/data/setting.h"
 #include "schema/stored.h"
@@ -29,6 +30,20 @@ enum kv_status redis_bucket_find(struct ctl *ctl, uint32_t database, uint32_t *r
 		return kv_bucket_find(ctl->client, name_of(ctl, database, &name), ctl->args.timeout_ms, ret, err);
 	*ret = ctl->args.bucket;
 	return KV_OK;
+}
+
+void redis_bucket_hint(struct ctl *ctl, const char *key)
+{
+	if (!isatty(STDERR_FILENO) || ctl->args.bucket != 0 || args_given(&ctl->args, FLAG_BUCKET))
+		return;
+
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	redis_bucket_name(ctl, &name);
+	if (kv_bucket_find(ctl->client, buf_cstr(&name), options.timeout_ms, &options.bucket, NULL) == KV_OK &&
+	    options.bucket != 0 && kv_get(ctl->client, &options, kv_slice_str(key), NULL, NULL) == KV_OK)
+		ctl_say(ctl, "the bucket that Redis clients use has this key; add --bucket %s", buf_cstr(&name));
 }
 
 static enum kv_status find_or_create(struct ctl *ctl, const char *name, uint32_t *ret, struct kv_error *err)

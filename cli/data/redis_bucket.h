@@ -26,6 +26,9 @@ enum kv_status redis_bucket_choose(struct ctl *ctl, json_t *chosen, uint32_t dat
 
 void redis_bucket_forget(json_t *chosen, uint32_t database);
 
+/** After KEY was not found in the default bucket: if a person is watching, and database 0 has the key, says where it is. */
+void redis_bucket_hint(struct ctl *ctl, const char *key);
+
 /** Opens a strong scan of the keys of BUCKET, without their values. */
 enum kv_status redis_bucket_scan(struct ctl *ctl, uint32_t bucket, struct kv_scan **ret, struct kv_error *err);
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* explain: asks every node for its part in a key, and tells the verdict. */
+#include <kv/archive.h>
+
 #include "base/types.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
@@ -10,6 +12,7 @@
 #include "cli/inspect/explain.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+#include "collection/page.h"
 
 /** All that was asked for the key. */
 struct inquiry {
@@ -111,6 +114,26 @@ static enum kv_status inquire(struct inquiry *q, struct kv_error *err)
 		}
 	}
 	return KV_OK;
+}
+
+/** The size of the key's value if it is a large collection, whose record is only the root. Otherwise 0, also if it cannot be read. */
+static uint64_t find_collection_size(const struct inquiry *q, const struct explain *x)
+{
+	if (!x->newest || x->newest->type == KV_TYPE_STRING)
+		return 0;
+
+	/* A strong read would repair what is being explained. */
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.bucket = q->ctl->args.bucket;
+	options.timeout_ms = ctl_timeout_ms(q->ctl);
+	options.level = KV_LEVEL_EVENTUAL;
+	options.replies = KV_REPLIES_ONE;
+	struct coll_root root;
+	if (kv_archive_pages(q->ctl->client, &options, q->key, NULL, 0, &item, NULL) != KV_OK ||
+	    !coll_is_root((enum value_type)kv_item_type(&item), ctl_bytes(item.value)))
+		return 0;
+	return coll_root_read(ctl_bytes(item.value), &root) ? root.size : 0;
 }
 
 /* ---- As rows ---- */
@@ -297,6 +320,10 @@ static json_t *document(const struct inquiry *q, const struct explain *x, const 
 		json_array_append_new(list, json_string(line));
 	free(rest);
 	json_set(row, "notes", list);
+	if (x->newest && !x->newest->e.tombstone) {
+		json_set_text(row, "type", kv_type_name(x->newest->type));
+		json_set_number(row, "size", x->collection_size > 0 ? x->collection_size : x->newest->e.value_size);
+	}
 	json_set_number(row, "partition", q->location.partition);
 	json_set_number(row, "leaf", q->location.leaf);
 	json_set_number(row, "map_epoch", q->location.epoch);
@@ -365,6 +392,7 @@ int cmd_explain(struct ctl *ctl)
 		return ctl_fail(ctl, ctl->operands[0], &err);
 	struct explain x;
 	explain_judge(&x, q.answers, q.count, q.moving);
+	x.collection_size = find_collection_size(&q, &x);
 	bool lacks_quorum = explain_exit_code(x.state) == status_exit_code(KV_UNAVAILABLE);
 	if (!lacks_quorum || !survey_tell_reach(ctl)) /* otherwise the verdict would be wrong */
 		show(ctl, &q, &x);

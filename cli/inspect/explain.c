@@ -166,7 +166,10 @@ static void append_newest(const struct explain *x, struct buf *out)
 		return;
 	}
 	buf_printf(out, "version %s, ", version);
-	text_append_size(out, e->value_size);
+	if (x->newest->type != KV_TYPE_STRING)
+		buf_printf(out, "a %s of %s", kv_type_name(x->newest->type),
+			   x->collection_size > 0 ? "about " : "");
+	text_append_size(out, x->collection_size > 0 ? x->collection_size : e->value_size);
 	if (is_expired(x, x->newest))
 		buf_append_str(out, ", expired");
 }
@@ -369,10 +372,13 @@ static void note_copy(const struct explain *x, const struct explain_node *n, str
 			out,
 			"%s's copy is weak, which is normal after hinted handoff or repair and needs no action: it is stored, and a strong read that needs it confirms it first\n",
 			n->name);
-	if (has_copy(n) && kv_version_compare(e->copy, e->promised) < 0)
+
+	/* A healthy key has such a promise too: its last coordinator has taken one for the next write. */
+	bool is_healthy = x->state == EXPLAIN_AGREE || x->state == EXPLAIN_PARTIAL;
+	if (!is_healthy && has_copy(n) && kv_version_compare(e->copy, e->promised) < 0)
 		buf_printf(
 			out,
-			"%s has promised a Paxos ballot newer than its copy: a conditional write is in flight or was abandoned\n",
+			"%s has promised a Paxos ballot newer than its copy: a write may be in flight, or have been abandoned\n",
 			n->name);
 	if (e->writing)
 		buf_printf(out, "%s is writing the key to disk\n", n->name);

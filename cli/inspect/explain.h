@@ -35,6 +35,8 @@ struct explain {
 	const struct explain_node *nodes; /* borrowed */
 	size_t count;
 	bool moving; /* a move of the partition is under way */
+	uint64_t
+		collection_size; /* may be set after explain_judge: of the large collection whose root is the newest copy */
 
 	/* Out. */
 	enum explain_state state;

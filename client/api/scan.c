@@ -30,9 +30,10 @@ struct kv_scan {
 	struct scan_sort sort;
 	uint32_t next_item; /* of the sort */
 
-	uint32_t bucket;     /* of the entry returned last */
-	uint64_t fence;      /* of the same */
-	enum kv_type type;   /* of the same */
+	uint32_t bucket;   /* of the entry returned last */
+	uint64_t fence;    /* of the same */
+	enum kv_type type; /* of the same */
+	uint64_t size;
 	struct buf position; /* what kv_scan_cursor lends */
 };
 
@@ -227,8 +228,10 @@ static enum kv_status walk_next(struct kv_scan *scan, struct scan_item *ret, str
 	if (status != KV_OK)
 		return status;
 	*ret = *item;
-	if (scan->options.keys_only)
+	if (scan->options.keys_only) {
+		ret->full_size = item->full_size > 0 ? item->full_size : item->value.size;
 		ret->value = slice_of(NULL, 0);
+	}
 	return KV_OK;
 }
 
@@ -312,6 +315,14 @@ static enum kv_status next_item(struct kv_scan *scan, struct scan_item *ret, str
 	return KV_OK;
 }
 
+/** A node of 0.11.0 does not tell the size of what it leaves out. Only the hash shows whether that was empty. */
+static uint64_t size_of(const struct scan_item *item)
+{
+	uint64_t size = item->full_size > 0 ? item->full_size : item->value.size;
+	bool is_empty = item->tombstone || item->value_hash == hash64(slice_str(""));
+	return size > 0 || is_empty ? size : KV_SIZE_UNKNOWN;
+}
+
 enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err)
 {
 	struct scan_item item;
@@ -337,6 +348,7 @@ enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, st
 	scan->bucket = scan->options.all_buckets ? item.bucket : scan->options.bucket;
 	scan->fence = item.fence;
 	scan->type = (enum kv_type)item.type;
+	scan->size = size_of(&item);
 	return client_ok(err);
 }
 
@@ -345,6 +357,8 @@ uint32_t kv_scan_bucket(const struct kv_scan *scan) { return scan->bucket; }
 uint64_t kv_scan_fence(const struct kv_scan *scan) { return scan->fence; }
 
 enum kv_type kv_scan_type(const struct kv_scan *scan) { return scan->type; }
+
+uint64_t kv_scan_size(const struct kv_scan *scan) { return scan->size; }
 
 const char *kv_scan_no_index(const struct kv_scan *scan)
 {

@@ -210,7 +210,8 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(U32, 15, item->event)                                                                                    \
 	F(ENUM, 16, item->type)                                                                                    \
 	F(BOOL, 17, item->kept)                                                                                    \
-	F(VERSION, 18, item->read)
+	F(VERSION, 18, item->read)                                                                                 \
+	F(U64, 20, item->full_size)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, item->ver)

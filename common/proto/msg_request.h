@@ -274,6 +274,7 @@ struct scan_item {
 	uint32_t event;       /* WATCH: enum watch_event */
 	uint64_t fence;       /* SCAN, WATCH with all_buckets: highest fencing token of the key; 0 = none */
 	enum value_type type; /* set even if the value is left out */
+	uint64_t full_size;   /* SCAN, RANGE: of a value that is left out; an estimate for a large collection */
 };
 
 /** Why an eventual value is in the ledger. Numbers never change. */

@@ -221,7 +221,8 @@ static inline void scan_merge_run(struct scan_merge *m, const uint8_t *asked, en
 }
 
 /** Settles entry INDEX with the result of its get. GOT is NULL if the key is absent. */
-static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const struct msg_result *got)
+static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const struct msg_result *got,
+				     uint64_t full_size)
 {
 	KV_ASSERT(index < m->count && !m->entries[index].settled);
 	struct scan_item *item = &m->entries[index].item;
@@ -232,6 +233,7 @@ static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const
 	item->value = scan_merge_copy(m, got->value);
 	item->value_hash = got->value_hash;
 	item->type = got->type;
+	item->full_size = full_size;
 	item->ver = item->org = got->version;
 	item->expires_ms = got->expires_ms;
 }

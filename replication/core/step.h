@@ -123,6 +123,7 @@ struct disk_scan {
 	uint32_t bytes_max; /* stop after this many bytes of keys and values */
 	enum chore chore;
 	bool heads; /* DATA, INDEX: the host may leave out the values of unlocked records; they still count as bytes */
+	bool keeps_collections; /* with `heads`: only strings may be left out, since a root has the size of its collection */
 };
 
 enum event_kind {

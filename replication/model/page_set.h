@@ -120,6 +120,14 @@ static inline struct coll_root root_of(enum value_type type, struct slice value)
 	return coll_is_root(type, value) && coll_root_read(value, &root) ? root : (struct coll_root){0};
 }
 
+/** The scan_item.full_size of VALUE, which lacks LEFT_OUT bytes if it is a string. 0 if a listing with values has it whole. */
+static inline uint64_t listed_size(enum value_type type, struct slice value, uint32_t left_out, bool keys_only)
+{
+	if (coll_is_root(type, value))
+		return root_of(type, value).size;
+	return keys_only ? (uint64_t)value.size + left_out : 0;
+}
+
 /** True if A and B are roots that name the same pages. */
 static inline bool root_same_pages(struct coll_root a, struct coll_root b)
 {

@@ -57,6 +57,9 @@ uint32_t record_value_size(struct slice bytes);
 /** A new blob with all of RECORD, which record_encode made, but the value of VALUE_SIZE bytes at its end. */
 struct blob *record_head(const struct blob *record, uint32_t value_size);
 
+/** The type of the record that begins with HEAD, which has at least RECORD_HEADER_SIZE bytes. */
+static inline enum value_type record_head_type(struct slice head) { return (enum value_type)(head.data[3] >> 4); }
+
 /** Makes HEAD, the SIZE bytes before the value of an unlocked record, a valid record with an empty value. */
 void record_seal_head(uint8_t *head, size_t size);
 

@@ -6,6 +6,7 @@
 #include "replication/core/page.h"
 #include "replication/model/deletion_list.h"
 #include "replication/model/intent.h"
+#include "replication/model/page_set.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/replica.h"
@@ -78,6 +79,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 	scan.rows_max = rows_max;
 	scan.bytes_max = SCAN_SIZE_MAX;
 	scan.heads = want->keys_only;
+	scan.keeps_collections = true;
 	scan.filter = (struct disk_filter){
 		.on = true,
 		.all_buckets = want->all_buckets,
@@ -147,6 +149,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		.strong = rec.strong,
 		.bucket = want->all_buckets ? row->key.bucket : 0,
 		.fence = rec.fence,
+		.full_size = listed_size(rec.type, rec.value, row->left_out, want->keys_only),
 	};
 	return true;
 }

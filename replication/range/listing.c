@@ -7,6 +7,7 @@
 #include "replication/index/index.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
+#include "replication/model/page_set.h"
 #include "replication/peers/map_spread.h"
 #include "replication/range/index_cleanup.h"
 #include "replication/range/range_plan.h"
@@ -87,6 +88,7 @@ static void read_rows(struct node_core *core, struct listing *l)
 	struct disk_scan scan = {
 		.table = DISK_INDEX,
 		.heads = l->keys_only,
+		.keeps_collections = true,
 		.index = {.bucket = l->bucket,
 			  .first = actions_copy_slice(core->out, buf_slice(&l->range.first)),
 			  .end = actions_copy_slice(core->out, buf_slice(&l->range.end)),
@@ -141,7 +143,8 @@ static bool is_litter(const struct node_core *core, const struct listing *l, con
 	return version_is_none(rec->ver) || (!l->strong && record_expired(rec, ago));
 }
 
-static struct scan_item item_of(const struct listing *l, struct slice key, const struct record *rec)
+static struct scan_item item_of(const struct listing *l, struct slice key, const struct record *rec,
+				uint32_t left_out)
 {
 	return (struct scan_item){.key = key,
 				  .value = l->keys_only ? slice_of(NULL, 0) : rec->value,
@@ -153,7 +156,8 @@ static struct scan_item item_of(const struct listing *l, struct slice key, const
 				  .tombstone = rec->tombstone,
 				  .weak = rec->weak,
 				  .strong = rec->strong,
-				  .fence = rec->fence};
+				  .fence = rec->fence,
+				  .full_size = listed_size(rec->type, rec->value, left_out, l->keys_only)};
 }
 
 /** Starts to load the records of the first ROWS into the processor's cache. */
@@ -212,7 +216,8 @@ static enum kv_status fill_page(struct node_core *core, const struct listing *l,
 		rec = record_committed(&rec);
 		rec.expires_ms = record_expiry_ms(&rec, core_clock(core));
 		if (!version_is_none(rec.ver) && show == SHOW_LISTED)
-			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
+			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec,
+							    l->cached ? 0 : rows[i].left_out);
 	}
 	return KV_OK;
 }

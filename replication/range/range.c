@@ -7,6 +7,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
 #include "replication/index/index.h"
+#include "replication/model/page_set.h"
 #include "replication/model/regions.h"
 #include "replication/op/level.h"
 #include "replication/op/local.h"
@@ -305,12 +306,13 @@ static void on_value(struct node_core *core, struct core_call *call, const struc
 		end_round(core, r);
 		return;
 	}
+	uint64_t full_size = listed_size(got.type, got.value, 0, r->request.range.keys_only);
 	if (r->request.range.keys_only)
 		got.value = slice_of(NULL, 0);
 	if (r->overlaid && version_less(got.version, r->merge.entries[get->index].item.org))
 		scan_merge_keep(&r->merge, get->index);
 	else
-		scan_merge_settle(&r->merge, get->index, got.status == KV_OK ? &got : NULL);
+		scan_merge_settle(&r->merge, get->index, got.status == KV_OK ? &got : NULL, full_size);
 	count_memory(core, r);
 	advance(core, r);
 }

@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/held_row.h"
+#include "replication/model/page_set.h"
 #include "schema/stored.h"
 
 enum { ORDERED_ROWS_MAX = 256, ORDERED_BYTES_MAX = 1 << 20 }; /* of all held writes, for a RANGE */
@@ -89,6 +90,7 @@ static bool item_of(struct node_core *core, const struct range_held *h, struct s
 				  .org = w.rec.org,
 				  .expires_ms = w.rec.expires_ms,
 				  .value_hash = w.rec.value_hash,
+				  .full_size = listed_size(w.rec.type, w.rec.value, 0, h->request->range.keys_only),
 				  .tombstone = w.rec.tombstone};
 	return true;
 }

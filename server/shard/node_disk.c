@@ -386,7 +386,7 @@ struct node_scan {
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
 	struct row_filter filter;
-	bool reverse, keys_only, heads;
+	bool reverse, keys_only, heads, keeps_collections;
 	struct buf partitions;
 	struct buf bytes;        /* keys and values of the rows, one after the other */
 	struct row_sizes *sizes; /* of each row */
@@ -412,7 +412,8 @@ static void scan_free(struct node_scan *scan)
 static uint32_t append_record(struct node_scan *scan, struct slice stored)
 {
 	struct slice head;
-	if (!scan->heads || !packed_row_head(stored, &head) || head.size < RECORD_HEADER_SIZE) {
+	if (!scan->heads || !packed_row_head(stored, &head) || head.size < RECORD_HEADER_SIZE ||
+	    (scan->keeps_collections && record_head_type(head) != VALUE_STRING)) {
 		packed_row_append_record(stored, &scan->bytes);
 		return 0;
 	}
@@ -561,6 +562,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->table = asked->table;
 	scan->chore = asked->chore;
 	scan->heads = asked->heads;
+	scan->keeps_collections = asked->keeps_collections;
 	scan->rows_max = asked->rows_max;
 	scan->bytes_max = asked->bytes_max;
 	scan->sizes = xmalloc(asked->rows_max * sizeof *scan->sizes); /* most scans use few, so none is cleared */

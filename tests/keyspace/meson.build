@@ -10,5 +10,6 @@ python_tests += {
   # It keeps every core busy, so it runs alone, and in one phase only.
   'txn_large': {'args': [files('txn_large.py'), kvctl, kvd], 'suite': 'slow', 'is_parallel': false,
     'priority': -1},
+  'finding': {'args': [files('finding.py'), kvctl, kvd]},
   'watch': {'args': [files('watch.py'), kvctl, kvd, follow_config]},
 }

@@ -141,7 +141,8 @@ void disk_work_free_all(struct ilist *list)
 static void leave_value_out(struct disk_work *work, struct disk_row *row)
 {
 	struct record rec;
-	if (record_peek(row->value, &rec) != KV_OK || rec.intent || row->value.size % 2 != 0)
+	if (record_peek(row->value, &rec) != KV_OK || rec.intent || row->value.size % 2 != 0 ||
+	    (work->scan.keeps_collections && rec.type != VALUE_STRING))
 		return;
 
 	CLEANUP(buf_release) struct buf head = BUF_INIT;

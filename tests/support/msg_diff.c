@@ -459,6 +459,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 		SAME(items[i].read.id);
 		SAME(items[i].bucket);
 		SAME(items[i].fence);
+		SAME(items[i].full_size);
 		SAME(items[i].event);
 	}
 	SAME(all_buckets);

@@ -443,6 +443,7 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->bucket = number32(rng);
 		item->event = number32(rng);
 		item->fence = number(rng, 64);
+		item->full_size = number(rng, 64);
 	}
 	r->items = items;
 	r->all_buckets = coin(rng);

@@ -51,6 +51,14 @@ enum kv_type kv_scan_type(const struct kv_scan *scan);
 enum kv_type kv_watch_type(const struct kv_watch *watch);
 enum kv_type kv_ledger_type(const struct kv_ledger *ledger);
 
+#define KV_SIZE_UNKNOWN UINT64_MAX
+
+/**
+ * The size in bytes of the value of the entry that was returned last, also with keys_only or omit_large. That of a large
+ * collection is an estimate. KV_SIZE_UNKNOWN: a node of release 0.11.0 has left the value out.
+ */
+uint64_t kv_scan_size(const struct kv_scan *scan);
+
 /** Works like kv_explain, and also gets the type of the node's copy. */
 enum kv_status kv_explain_typed(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
 				unsigned timeout_ms, struct kv_explanation *ret_explanation, enum kv_type *ret_type,

@@ -255,13 +255,13 @@ static void marks_of_a_copy_are_told(void **state)
 {
 	three_that_agree();
 	nodes[0].e.weak = true;
-	nodes[1].e.promised = version(9);
 	nodes[2].e.writing = true;
 	const char *words = "all 3 replicas agree: version " V7 ", 5 B";
 	assert_verdict(EXPLAIN_AGREE, 0, words, "n1's copy is weak");
-	assert_verdict(EXPLAIN_AGREE, 0, words, "n2 has promised a Paxos ballot newer than its copy");
 	assert_verdict(EXPLAIN_AGREE, 0, words, "n3 is writing the key to disk");
 	three_that_agree();
+	nodes[1].e.promised = version(9);
+	assert_verdict(EXPLAIN_AGREE, 0, words, NULL);
 	nodes[2].e.fence = nodes[0].e.fence = 4;
 	assert_verdict(EXPLAIN_AGREE, 0, words, "writes with a fencing token need a token of at least 4\n");
 }
