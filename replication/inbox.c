@@ -43,6 +43,10 @@
 #include "replication/replica/replica.h"
 #include "replication/request.h"
 #include "replication/txn/batch_serve.h"
+#include "replication/txn/locks/apply_serve.h"
+#include "replication/txn/locks/debt.h"
+#include "replication/txn/locks/lock_serve.h"
+#include "replication/txn/locks/look.h"
 #include "replication/txn/pause.h"
 #include "replication/txn/probe.h"
 
@@ -90,6 +94,7 @@ static void on_heartbeat(struct node_core *core, node_id from, const struct msg 
 	reply->heartbeat.drained = leaving_is_drained(core);
 	reply->heartbeat.holds_nothing = held_gate_holds_nothing(core, from);
 	reply->heartbeat.stored_hlc = staleness_tell(core, from);
+	reply->heartbeat.lock_age_ms = lock_table_age_ms(core);
 	core_send(core, from, reply);
 }
 
@@ -271,6 +276,16 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return reply ? NULL : losers_handed;
 	case OP_READ_MANY:
 		return reply ? NULL : batch_serve_asked;
+	case OP_LOCK:
+		return reply ? NULL : lock_serve_asked;
+	case OP_APPLY:
+		return reply ? NULL : apply_serve_asked;
+	case OP_APPLIED:
+		return reply ? NULL : debt_told;
+	case OP_UNLOCKED:
+		return reply ? NULL : op_unlocked;
+	case OP_LOOK:
+		return reply ? op_scan_looked : look_asked;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:

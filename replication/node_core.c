@@ -80,7 +80,11 @@
 #include "replication/tree/tree.h"
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/lock_recovery.h"
+#include "replication/txn/locks/hold.h"
+#include "replication/txn/locks/journal.h"
+#include "replication/txn/locks/look.h"
 #include "replication/txn/page_load.h"
+#include "replication/txn/private_record.h"
 #include "replication/txn/stored_reply.h"
 #include "replication/txn/txns.h"
 #include "schema/stored.h"
@@ -108,6 +112,7 @@ static struct node_core *allocate(void)
 static void on_stored(struct node_core *core, const struct stored_change *change)
 {
 	gc_stored(core, change->key->partition, change->after);
+	hold_note_stored(core, change->key);
 	leaving_note_stored(core, change->key->partition, change->after->ver);
 	if (change->before->expires_ms != 0 || change->after->expires_ms != 0 ||
 	    record_has_field_expiry(change->before) || record_has_field_expiry(change->after))
@@ -124,6 +129,9 @@ static bool is_held(struct node_core *core, struct op *op)
 static const struct core_hooks hooks = {.stored = on_stored,
 					.stored_key = lock_queue_note,
 					.locked = txns_locked,
+					.lock_found = hold_restore,
+					.lock_refused = hold_note_refusal,
+					.lock_met = look_for_read,
 					.held = is_held,
 					.txn_held = flusher_holds_txn,
 					.answering = held_answering,
@@ -459,6 +467,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	take_settings(core, &desc->settings);
 	slots_set_partitions(core->slots, desc->partitions, version_floor(core->boot_limit));
 	partitions_set_map(core, before);
+	holds_set_map(core);
 	map_spread_map_changed(core, before ? &before->desc : NULL);
 	detector_set_map(core);
 	staleness_set_map(core, before);
@@ -551,7 +560,7 @@ struct core_memory node_core_memory(const struct node_core *core)
 	const struct slots *slots = core->slots;
 	return (struct core_memory){
 		.operations = core->op_bytes,
-		.transactions = core->txns->bytes + core->txns->page_bytes,
+		.transactions = core->txns->bytes + core->txns->page_bytes + core->lock_table->bytes,
 		.writes = core->write_bytes + slots->parked_bytes,
 		.history = slots->count * SLOT_SIZE_ESTIMATE + slots->memory_bytes + core->rescues->bytes +
 			   core->turns->bytes,
@@ -587,6 +596,7 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 	core_written(core, ev->write.token);
 	clock_written(core);
 	replica_written(core);
+	locks_written(core);
 	tree_served_written(core);
 	exchanges_written(core);
 	moves_written(core);
@@ -698,6 +708,8 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	gc_tick(core);
 	sweep_tick(core);
 	lock_recovery_tick(core);
+	lock_journal_tick(core);
+	reused_records_tick(core);
 	sweeper_tick(core);
 	index_build_tick(core);
 	due_build_tick(core);
@@ -851,7 +863,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ops_limit = core->config.ops_max;
 	ret->ops_in_flight = core->op_count;
 	ret->txn_in_flight = core->txns->count;
-	ret->txn_lock_queues = core->txns->lock_queues.count;
+	ret->txn_lock_queues = core->txns->lock_queues.count + core->lock_table->keys.count;
 	ret->slots = core->slots->count;
 	ret->slots_evicted = core->slots->evicted;
 	ret->records_cached = core->slots->cache.map.count - core->slots->count;

@@ -18,7 +18,7 @@ foreach name : ['damage', 'leaving', 'merge_histories', 'placement', 'savings']
   suites_in_ci += {name: 'heavy'}
 endforeach
 host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'support/upkeep.c',
-  '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c',
+  '../server/disk/diskkey.c', '../server/disk/tree_store.c', '../server/disk/unfinished_replay.c', '../server/disk/lock_replay.c',
   include_directories: root_inc,
   dependencies: [proto_dep, replication_dep, storage_dep])
 host_dep = declare_dependency(link_with: host_lib, dependencies: [proto_dep, replication_dep, storage_dep, storage_packed_dep])
@@ -80,8 +80,9 @@ endif
 if get_option('mutants')
   unit_mutants = {
     'acceptor': 'pushstrong,prepver,wbsuper',
-    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,batchgap,batchunconfirmed,earlyfailed,earlyparts',
-    'lock_plan': 'lockdeclined',
+    'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,batchgap,batchunconfirmed',
+    'large_values': 'lockdeclined',
+    'locks': 'lockvolatile,lockyields,lockunequal,lockunseen,lockunscanned,lockforgotten',
     'prepare': 'nohedge',
     'core_steps': 'readahead',
     'core_strong': 'noprom,nover,super,nohist,nolin,casfail,failshort,yblind,yfail,deadmixed',

@@ -190,8 +190,6 @@
 	X(batchlocked, "a batch read returns the value under a lock")                                              \
 	X(lockskipped, "a key that has declined its lock counts as locked")                                        \
 	X(lockdeclined, "a large value declines a lock that it already has")                                       \
-	X(earlyfailed, "keys whose validation has failed get no locks")                                            \
-	X(earlyparts, "the locks of a transaction in parts are not marked as early")                               \
 	X(batchcold, "a batch read takes a key that is not in memory for absent")                                  \
 	X(batchgap, "a batch read takes a gap for an absent key")                                                  \
 	X(batchunconfirmed, "a snapshot does not confirm its batch after its strong reads")                        \
@@ -282,6 +280,20 @@
 	X(revertforget, "a node keeps the progress marks of others only in memory")                                \
 	X(revertmute, "progress marks are not passed on to other nodes")                                           \
 	X(catalogblind, "a node serves before it has the catalog")                                                 \
+	X(lockvolatile, "a lock is not journalled")                                                                \
+	X(lockyields, "a ballot passes a lock")                                                                    \
+	X(lockunequal, "a lock counts although the copies under it differ")                                        \
+	X(locklow, "a committed write lies below a promise of its lock's quorum")                                  \
+	X(lockunseen, "a read ignores a lock")                                                                     \
+	X(lockunscanned, "a scan ignores locks")                                                                   \
+	X(lockforgotten, "a lock whose record has dropped its writes ends without the write")                      \
+	X(lockmoved, "a move does not wait for the locks that it finds")                                           \
+	X(locksealed, "a purge does not wait for the locks that it finds")                                         \
+	X(lockunowed, "a bounded read trusts a copy that a committed write has not reached")                       \
+	X(lockunsaved, "a restore ignores the writes under journalled locks")                                      \
+	X(recordearly, "a record is reused before a quorum has its writes")                                        \
+	X(recordlate, "a late abort replaces a higher attempt in a reused record")                                 \
+	X(recorddoubt, "a record is reused although its outcome is in doubt")                                      \
 	X(mapnojoint, "a map with other voters is done before they have it")
 
 #endif

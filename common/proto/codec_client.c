@@ -82,7 +82,8 @@
 	F(ENUM, 75, r->replies)                                                                                    \
 	F(BOOL, 76, r->replies_open)                                                                               \
 	F(U32, 77, r->region)                                                                                      \
-	F(BOOL, 78, r->apart)
+	F(BOOL, 78, r->apart)                                                                                      \
+	F(BOOL, 79, r->minds_locks)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

@@ -147,6 +147,7 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, starting, h->starting);
 	CODEC_SET(&pb, building, h->building);
 	CODEC_SET(&pb, holds_nothing, h->holds_nothing);
+	CODEC_SET(&pb, lock_age_ms, h->lock_age_ms);
 	CODEC_SET(&pb, stored_hlc, h->stored_hlc);
 	CODEC_SET(&pb, shards, h->shards);
 	CODEC_SET(&pb, drained, h->drained);
@@ -202,6 +203,7 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.starting = pb->starting,
 		.building = pb->building,
 		.holds_nothing = pb->holds_nothing,
+		.lock_age_ms = pb->lock_age_ms,
 		.core = pb->core,
 	};
 	if (pb->n_backlog % 2 != 0 || pb->n_backlog / 2 > PING_BACKLOG_MAX)

@@ -218,6 +218,8 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(BYTES, 30, r->offer.head)                                                                                \
 	F(U32, 31, r->offer.value_size)                                                                            \
 	F(U32, 32, r->lineage_max)                                                                                 \
+	F(BOOL, 33, r->minds_locks)                                                                                \
+	F(VERSION, 34, r->holder)                                                                                  \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -310,6 +312,7 @@ enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta)
 	F(BOOL, 23, r->no_room)                                                                                    \
 	F(BOOL, 24, r->no_base)                                                                                    \
 	F(BOOL, 25, r->offer_missed)                                                                               \
+	F(BOOL, 26, r->is_stuck)                                                                                   \
 	F(VERSION, 30, r->memory_floor)                                                                            \
 	F(CARRIERS, 32, *r)                                                                                        \
 	F(VERSION, 33, r->searched)                                                                                \

@@ -57,7 +57,7 @@ enum kv_status body_check_request(const struct msg *m)
 	if (r->large == LARGE_PAGES)
 		CHECK(valid(reads_with_value && r->value.size % LARGE_REF_SIZE == 0 &&
 			    r->value.size / LARGE_REF_SIZE <= LARGE_REFS_MAX));
-	CHECK(at_most(r->value.size, VALUE_SIZE_MAX));
+	CHECK(at_most(r->value.size, opcode_value_max(m->opcode)));
 	CHECK(valid(r->level <= LEVEL_STRONG));
 	CHECK(valid(r->acks <= ACKS_LAST && r->replies <= REPLIES_LAST));
 	CHECK(valid(r->hold <= HOLD_REST && (r->hold != HOLD_NONE || m->opcode != OP_HOLD)));
@@ -135,9 +135,10 @@ enum kv_status body_check_result(const struct msg *m)
 		return check_page(m);
 	CHECK(valid(r->item_count == 0 && r->cursor.size == 0));
 	bool is_token = m->opcode == OP_CLUSTER_CHANGE;
+	bool lists_keys = m->opcode == OP_READ_MANY || m->opcode == OP_LOCK || m->opcode == OP_APPLY;
 	CHECK(valid(r->value.size == 0 || opcode_is_client(m->opcode) || m->opcode == OP_PING ||
-		    m->opcode == OP_SCRIPT_FIND || m->opcode == OP_READ_MANY || is_token));
-	return at_most(r->value.size, is_token ? TOKEN_SIZE_MAX : VALUE_SIZE_MAX);
+		    m->opcode == OP_SCRIPT_FIND || lists_keys || is_token));
+	return at_most(r->value.size, is_token ? TOKEN_SIZE_MAX : opcode_value_max(m->opcode));
 }
 
 static enum kv_status check_record(const struct record *r)
@@ -172,7 +173,7 @@ enum kv_status body_check_replica(const struct msg *m)
 enum kv_status body_check_answer(const struct msg *m)
 {
 	const struct msg_replica_reply *r = &m->answer;
-	CHECK(valid(r->answer >= ANSWER_RECORD && r->answer <= ANSWER_BUSY));
+	CHECK(valid(r->answer >= ANSWER_RECORD && r->answer <= ANSWER_LOCKED));
 	CHECK(valid(partition_is_valid(r->partition)));
 	CHECK(at_most(r->carrier_count, CARRIERS_MAX));
 	bool has_record = r->answer == ANSWER_RECORD || r->answer == ANSWER_PROMISE;

@@ -138,14 +138,19 @@ enum msg_hold {
 	HOLD_REST = 3,  /* whether the key has a quorum or not */
 };
 
-/** How the Redis port wants a write to treat large values, which its request does not show. */
+/** How the Redis port wants a write to be treated. */
 enum request_wish {
-	WISH_PATIENT = 1,   /* it waits beyond the deadline for the time that they take */
-	WISH_DIVIDED = 2,   /* TXN: KV_REFUSED instead of locks on them. It then sends the steps one by one */
-	WISH_VALIDATED = 4, /* TXN: it only checks one, so even a few checked keys should get no locks */
+	WISH_PATIENT = 1, /* it waits beyond the deadline for the time that large values take */
+	WISH_PRIVATE = 2, /* TXN: its request ID stays in this node, and a retry brings msg_local.doubt */
 };
 
 #define ROOM_ANY UINT32_MAX
+
+/** Where the outcome of a transaction with WISH_PRIVATE is to be found (replication/txn/private_record.h). */
+struct msg_doubt {
+	struct request_id record; /* none: there is no doubt */
+	struct version attempt;   /* none: the record belongs to the transaction alone, and any attempt counts */
+};
 
 /**
  * The fields of a request or result that are not on the wire. Inside a node they reach any shard as a whole (server/shard/parcel.h),
@@ -162,6 +167,7 @@ struct msg_local {
 	uint16_t wishes;  /* strong writes: bits of enum request_wish */
 	uint32_t
 		room; /* request: bytes of memory that its sender holds for it (replication/core/room.h), or ROOM_ANY */
+	struct msg_doubt doubt; /* of a result that is in doubt, and of its retry */
 };
 
 /** The place of a strong write among those that its client pipelines (replication/op/chain.h). */
@@ -227,6 +233,7 @@ struct msg_request {
 	bool raw;         /* list all that this replica stores, including tombstones, expired and weak copies */
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
 	bool fences;      /* strong SCAN: also deleted keys that have a fencing token, as tombstones */
+	bool minds_locks; /* LIST, raw SCAN: as in msg_replica. Level strong implies it */
 	struct msg_range range;
 	struct msg_watch watch;
 	struct msg_txn txn;
@@ -352,13 +359,14 @@ struct msg_replica {
 	struct slice key;
 	uint32_t deadline_ms; /* the time left when it was sent */
 	bool want_value;      /* READ, PREPARE: return the value, not only its hash */
-	bool no_sync;  /* PUSH, READ: the reply need not wait for the fsync. ACCEPT: the fsync may be delayed */
-	bool adopts;   /* ACCEPT: it keeps the origin of a record that was not known to be stable */
-	bool keep;     /* PUSH: the replica must preserve this eventual write until a quorum has it */
-	bool search;   /* PREPARE: also look among the ancestors that the lineage has dropped */
-	bool hinted;   /* PUSH: replay of a hint */
-	bool transfer; /* PUSH, never sent: a partition move or a tombstone purge copies the record */
-	bool purge;    /* PUSH, never sent: remove the record if it still has this version */
+	bool no_sync;     /* PUSH, READ: the reply need not wait for the fsync. ACCEPT: the fsync may be delayed */
+	bool adopts;      /* ACCEPT: it keeps the origin of a record that was not known to be stable */
+	bool keep;        /* PUSH: the replica must preserve this eventual write until a quorum has it */
+	bool search;      /* PREPARE: also look among the ancestors that the lineage has dropped */
+	bool hinted;      /* PUSH: replay of a hint */
+	bool transfer;    /* PUSH, never sent: a partition move or a tombstone purge copies the record */
+	bool purge;       /* PUSH, never sent: remove the record if it still has this version */
+	bool minds_locks; /* READ: the reply must show a write that a lock's holder has committed */
 	struct version ballot; /* PREPARE: the ballot to promise. UNLIST: the origin of the deletion */
 	struct request_id rid; /* PREPARE: report the copies that descend from this request or `attempts` */
 	uint32_t attempt_count;
@@ -370,6 +378,7 @@ struct msg_replica {
 	struct msg_splice splice; /* ACCEPT */
 	uint32_t value_max;       /* PREPARE: a larger value may be left out of the reply; 0: no limit */
 	uint32_t lineage_max;     /* READ: a longer lineage may be left out of the reply; 0: no limit */
+	struct version holder;    /* PREPARE, ACCEPT, PUSH: it passes a lock of this attempt; {0,0}: none */
 	struct msg_offer offer;
 	struct trace_context trace;
 };
@@ -392,6 +401,7 @@ enum replica_answer {
 	ANSWER_EPOCH = 7,   /* the map epoch of the request is too old or I am no member */
 	ANSWER_CLOCK = 8,   /* the version is too far ahead of my clock */
 	ANSWER_BUSY = 9,    /* a limit was reached; nothing was done */
+	ANSWER_LOCKED = 10, /* a transaction has locked the key; nothing was done */
 };
 
 struct msg_replica_reply {
@@ -409,6 +419,7 @@ struct msg_replica_reply {
 	bool no_room;    /* BUSY: the disk is nearly full, and the record would take more of it */
 	bool no_base;    /* BUSY: the replica lacks the base of the splice, so send the whole value */
 	bool offer_missed;           /* the replica has read its disk in spite of an offer */
+	bool is_stuck;               /* LOCKED: the lock cannot end, because its record has no quorum */
 	struct version memory_floor; /* PROMISE: overwritten copies up to this version may be forgotten */
 	struct version searched;     /* PROMISE: no ancestor above this version matches; {0,0}: unknown */
 	uint32_t carrier_count;
@@ -457,9 +468,11 @@ struct msg_heartbeat {
 	bool building;      /* the sender's core is building its Merkle trees or its key index */
 	hlc_t stored_hlc;   /* the receiver has all that the sender acknowledged before this time; 0: unknown */
 	uint32_t shards;    /* how many shards the sender has */
-	bool drained;       /* the sender is leaving, and this shard has no partitions or hints left */
-	uint32_t quorum_us; /* round trip to the sender's nearest quorum; 0 within one data centre */
-	uint32_t core;      /* the sending shard */
+	uint32_t
+		lock_age_ms; /* in a reply: transactions of this age may have committed more than stored_hlc says */
+	bool drained;        /* the sender is leaving, and this shard has no partitions or hints left */
+	uint32_t quorum_us;  /* round trip to the sender's nearest quorum; 0 within one data centre */
+	uint32_t core;       /* the sending shard */
 	struct hint_backlog backlog;        /* empty in replies */
 	struct digest_secret secret;        /* none: the sender takes no offers */
 	uint32_t disk_read_us;              /* how long the sender's store takes for a record; 0: unknown */

@@ -90,6 +90,11 @@
 	X(HELD_WAIT,      0x0415, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(LOSER,          0x0416, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_KEY | HAS_VALUE) \
 	X(SWEEP,          0x0418, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
+	X(LOCK,           0x0450, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_VALUE | HAS_BULK) \
+	X(APPLY,          0x0451, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_VALUE | HAS_BULK) \
+	X(APPLIED,        0x0452, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_VALUE) \
+	X(UNLOCKED,       0x0453, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, HAS_KEY) \
+	X(LOOK,           0x0454, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
 	X(MARK,           0x0460, MARK,         MARK,        MEMBER,   PEER,    SHARD,     0) \
 	X(ARCHIVE_SYNC,   0x0461, ARCHIVE,      ARCHIVE,     MEMBER,   PEER,    FIRST,     0) \

@@ -55,7 +55,7 @@ static inline void request_set_defers(struct msg *m, bool defers)
 	m->request.raw = defers;
 }
 
-/** A TXN may validate the keys that it only checks instead of locking them, and reports no value of theirs (replication/txn/commit.h). */
+/** A TXN reports no value of the keys that it only checks (steps_spare_values). */
 static inline bool request_validates(const struct msg *m)
 {
 	return m->opcode == OP_TXN && m->request.range.keys_only;

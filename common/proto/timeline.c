@@ -80,6 +80,8 @@ const char *answer_name(enum replica_answer answer)
 		return "clock";
 	case ANSWER_BUSY:
 		return "busy";
+	case ANSWER_LOCKED:
+		return "locked";
 	}
 	return "unknown";
 }

@@ -26,6 +26,7 @@
 
 /* Families of names in it. Each name begins with META_PREFIX of its family, and sorts before META_END. */
 #define META_HLC_LIMIT  "hlc_limit"
+#define META_LOCK       "lock"
 #define META_PARTITION  "partition"
 #define META_FEED_NOTE  "feed"
 #define META_FEED_STATE "feed-state"
@@ -104,6 +105,8 @@ enum stored_quota {
 	X(HELD,          FAMILY, META_HELD,        NEVER,  HOLD,   LAND,   RECORD,  NAME,  AWAIT, AWAIT,  BYTES, "held_writes") \
 	X(RESCUE,        FAMILY, META_RESCUE,      NEVER,  HOLD,   LAND,   RECORD,  NAME,  AWAIT, AWAIT,  SKIP,  "rescues_pending") \
 	X(HELD_SUM,      FAMILY, META_HELD_SUM,    NEVER,  COPY,   READ,   COPY,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
+	X(LOCK,          FAMILY, META_LOCK,        NEVER,  COPY,   READ,   DROP,    AWAIT, DROP,  SKIP,   SKIP,  NULL) \
+	X(LOCK_JOURNAL,  TREE,   "lock journal",   NEVER,  COPY,   READ,   DROP,    AWAIT, DROP,  SKIP,   SKIP,  NULL) \
 	X(IDENTITY,      META,   META_IDENTITY,    NEVER,  COPY,   SKIP,   COPY,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(MAP,           META,   META_MAP,         NEVER,  COPY,   READ,   MAP,     SKIP,  DROP,  SKIP,   SKIP,  NULL) \
 	X(MAP_VOTE,      META,   META_MAP_VOTE,    NEVER,  COPY,   SKIP,   DROP,    SKIP,  DROP,  SKIP,   SKIP,  NULL) \

@@ -342,3 +342,11 @@ bool core_merges(const struct node_core *core, uint32_t bucket)
 	return named && named->policy.strong_writes &&
 	       (policy_allows_any(&named->policy) || slice_equal(named->name, core->config.redis_bucket));
 }
+
+bool core_may_have_locks(const struct node_core *core, uint32_t bucket)
+{
+	const struct catalog *c = core->catalog;
+	const struct catalog_bucket *named = c && c->bucket_count > 0 ? catalog_bucket_numbered(c, bucket) : NULL;
+	/* A bucket that this node has not heard of is not confirmed, so it has no locks (catalog_confirm.h). */
+	return named ? named->policy.strong_writes : !c || catalog_is_spare(c, bucket);
+}

@@ -60,6 +60,7 @@ struct local_msg {
 	X(index_cleanup, tidy)                                                                                     \
 	X(slots, slots)                                                                                            \
 	X(partitions, partitions)                                                                                  \
+	X(lock_table, lock_table)                                                                                  \
 	X(ledger, ledger)                                                                                          \
 	X(losers, losers)                                                                                          \
 	X(rescues, rescues)                                                                                        \
@@ -100,6 +101,7 @@ struct local_msg {
 	X(sweep, sweep)                                                                                            \
 	X(feed, feed)                                                                                              \
 	X(txns, txns)                                                                                              \
+	X(locks, locks)                                                                                            \
 	X(page_cache, page_cache)                                                                                  \
 	X(fetches, fetches)                                                                                        \
 	X(flusher, flusher)                                                                                        \
@@ -331,5 +333,8 @@ struct place core_locate(const struct node_core *core, struct slice key);
 
 /** True if held writes of BUCKET merge (model/merge.h): it has strong writes, and accepts ACKS_ANY. */
 bool core_merges(const struct node_core *core, uint32_t bucket);
+
+/** True if BUCKET may have transactions. */
+bool core_may_have_locks(const struct node_core *core, uint32_t bucket);
 
 #endif

@@ -12,8 +12,11 @@
 #include "replication/model/cluster_map.h"
 #include "replication/model/record.h"
 
+struct key_lock;
+struct lock_row;
 struct node_core;
 struct op;
+struct parked;
 struct txn;
 
 /** A record is replaced, or purged. */
@@ -41,6 +44,12 @@ struct core_hooks {
 	void (*stored_key)(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
 	/** Takes over OP, which has found that a transaction has locked its key. REC is the record, with its value. */
 	void (*locked)(struct node_core *core, struct op *op, const struct record *rec);
+	/** The replica has found LOCK on its disk. */
+	void (*lock_found)(struct node_core *core, const struct lock_row *lock);
+	/** LOCK has refused a ballot of the node FROM. True if it is stuck. */
+	bool (*lock_refused)(struct node_core *core, struct key_lock *lock, node_id from);
+	/** Takes over READ, which minds LOCK, and gives it to replica_resume in a later call. */
+	void (*lock_met)(struct node_core *core, struct key_lock *lock, struct parked *read);
 	/** Takes over the strong write OP, and returns true, if its key is known to be locked, or to need a flush first. */
 	bool (*held)(struct node_core *core, struct op *op);
 	/** The same for a transaction and a flush. */

@@ -15,6 +15,7 @@
 #include "replication/held/waiting_writes.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
+#include "replication/replica/lock_table.h"
 #include "replication/replica/partition.h"
 
 struct gc_task {
@@ -228,6 +229,8 @@ static enum kv_status seal(struct node_core *core, node_id from, const struct ms
 	struct partition *p = partition_at(core, m->gc.partition);
 	if (core_is_ahead(core, m->gc.floor))
 		return KV_CLOCK;
+	if (COVER_IF(lock_table_blocks_seal(core, m->gc.partition, m->gc.floor), lock_blocks_seal))
+		return KV_NOT_READY;
 	/* From here on this node's clock is above the floor: a life that ended below it has ended here too. */
 	core_observe(core, m->gc.floor.hlc);
 	g->runner = from;

@@ -5,6 +5,7 @@ replication_sources += files(
   'expired_bytes.c',
   'index.c',
   'index_build.c',
+  'lock_row.c',
   'unfinished.c',
   'unfinished_row.c',
 )

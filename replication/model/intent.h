@@ -25,13 +25,25 @@ struct txn_name {
 	struct version attempt;
 };
 
+/**
+ * Set in the ID of an attempt whose record serves one attempt after the other (txn/private_record.h). A higher attempt replaces
+ * whatever such a record holds.
+ */
+#define ATTEMPT_REUSES (UINT64_C(1) << 47)
+
+/** A cancellation has all bits, and is no attempt of a node. */
+static inline bool attempt_reuses(struct version attempt)
+{
+	return (attempt.id & ATTEMPT_REUSES) && version_node(attempt) != VERSION_NODE_CLIENT;
+}
+
 /** Set in `tries` by a flush or a sweep, whose locks a nearly full disk accepts. */
 #define INTENT_UPKEEP (UINT32_C(1) << 31)
 
 /** Set in `tries` if the key is absent and no step of the holder can create it. Such a key needs no index row. */
 #define INTENT_STAYS_ABSENT (UINT32_C(1) << 30)
 
-/** Set in `tries` if the holder takes effect before its decision, when it validates keys that it has not locked (txn/commit.h). */
+/** Set in `tries` by a node of 0.11.0 whose transaction takes effect before its decision. */
 #define INTENT_EARLY (UINT32_C(1) << 29)
 
 struct intent {

@@ -15,6 +15,7 @@ replication_sources += files(
   'held_coalescing.c',
   'intent.c',
   'life.c',
+  'lock_message.c',
   'merge.c',
   'page_set.c',
   'record.c',

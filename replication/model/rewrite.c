@@ -45,7 +45,7 @@ bool rewrite_decode(struct slice bytes, struct rewrite *ret)
 	if (ret->kind == REWRITE_LOCK && in.rest.size > 0)
 		ret->value_max = reader_le32(&in);
 	ret->body = in.rest;
-	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_DELETE)
+	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_RENEW)
 		return false;
 	if (ret->kind == REWRITE_DELETE && ret->dead.hlc >= ret->after)
 		return false;
@@ -69,11 +69,15 @@ bool rewrite_waits_for(const struct rewrite *cmd, const struct txn_name *holder)
 {
 	if (cmd->kind == REWRITE_DELETE)
 		return true;
+	if (cmd->kind == REWRITE_RENEW)
+		return version_is_none(cmd->name.attempt);
 	return cmd->kind == REWRITE_LOCK && !txn_name_equal(holder, &cmd->name) && !is_dead(cmd, holder);
 }
 
 static enum rewrite_verdict judge_key(const struct rewrite *cmd, const struct record *r)
 {
+	if (cmd->kind == REWRITE_RENEW)
+		return r->intent && version_is_none(cmd->name.attempt) ? VERDICT_WAITS : VERDICT_CHANGES;
 	if (r->intent && cmd->kind == REWRITE_DELETE)
 		return VERDICT_WAITS;
 	if (cmd->kind == REWRITE_DELETE)
@@ -187,6 +191,13 @@ static enum rewrite_verdict judge_record(const struct rewrite *cmd, const struct
 		return links || (names && record.state == TXN_DECIDED) ? VERDICT_CHANGES : VERDICT_SAME;
 	if (cmd->kind == REWRITE_RESOLVE)
 		return links ? VERDICT_CHANGES : VERDICT_SAME;
+	if (attempt_reuses(cmd->name.attempt)) {
+		bool is_late =
+			version_at_most(cmd->name.attempt, record.name.attempt) && record.state != TXN_ABSENT;
+		if (MUTANT(recordlate) && cmd->kind == REWRITE_ABORT && !names)
+			return VERDICT_CHANGES;
+		return is_late ? VERDICT_SAME : VERDICT_CHANGES;
+	}
 	if (record.state == TXN_LINKED)
 		return cmd->kind == REWRITE_DECIDE && !links && (renews_link(cmd, &record) || MUTANT(txnrelink))
 			       ? VERDICT_CHANGES
@@ -203,6 +214,11 @@ static uint64_t expiry_of(const struct txn_record *record, uint64_t before_ms)
 	bool linked = record->state == TXN_LINKED;
 	if (record->state == TXN_DECIDED || (linked && !record->member))
 		return 0;
+
+	/* It also rules out the earlier attempts, whose transactions may be younger. */
+	if (attempt_reuses(record->name.attempt))
+		return txn_end_ms(record->name.attempt.hlc);
+
 	return MAX(before_ms, txn_end_ms(MAX(record->name.t0, linked ? record->parent.t0 : 0)));
 }
 
@@ -235,7 +251,7 @@ struct blob *rewrite_apply(const struct rewrite *cmd, struct record *r)
 {
 	enum rewrite_verdict verdict = rewrite_judge(cmd, r);
 	KV_ASSERT(verdict == VERDICT_SAME || verdict == VERDICT_CHANGES);
-	if (verdict == VERDICT_SAME)
+	if (verdict == VERDICT_SAME || cmd->kind == REWRITE_RENEW)
 		return keep_value(r);
 	if (rewrite_is_on_record(cmd))
 		return change_record(cmd, r);

@@ -27,6 +27,11 @@ enum rewrite_kind {
 	/* On a key of a deletion list (deletion_list.h). */
 	REWRITE_DELETE =
 		8, /* deletes a value with a version up to `dead`. The deletion gets the later time `after` */
+	/*
+	 * On a key: stores what it holds under a new version, so that its copies are equal. It passes the journalled locks of the attempt.
+	 * Without an attempt, it waits until the key has no intent.
+	 */
+	REWRITE_RENEW = 9,
 };
 
 struct rewrite {

@@ -70,8 +70,7 @@ void txn_member_append(struct buf *out, struct request_id rid, struct slice resp
 	sized_append(out, response);
 }
 
-/** False if RID left the group before it was decided. */
-static bool find_member(struct slice members, struct request_id rid, struct slice *ret_response)
+bool txn_member_find(struct slice members, struct request_id rid, struct slice *ret_response)
 {
 	for (struct reader in = reader_of(members); in.rest.size > 0 && !in.failed;) {
 		uint64_t client = reader_le64(&in), seq = reader_le64(&in);
@@ -89,7 +88,7 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 	KV_ASSERT(child->state == TXN_LINKED);
 	struct txn_record record = {.state = TXN_ABORTED, .name = child->name};
 	if (!txn_record_names(parent, &child->parent) ||
-	    (child->member && !find_member(parent->response, child->name.rid, &record.response)))
+	    (child->member && !txn_member_find(parent->response, child->name.rid, &record.response)))
 		return record;
 	record.state = child->writes.size > 0 ? TXN_DECIDED : TXN_FINISHED;
 	record.writes = child->writes;
@@ -102,12 +101,34 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
  */
 enum { WRITE_MANNER_SHIFT = 1, WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
 
+/** In the size of the key. A journalled write has its base after its version, and then `stored` if that differs. */
+enum { KEY_JOURNALLED = 1u << 16, KEY_FIRST = 1u << 17, KEY_STORED_APART = 1u << 18, KEY_FLAGS = 7u << 16 };
+
+static uint32_t key_flags_of(const struct txn_write *write)
+{
+	if (!txn_write_is_journalled(write))
+		return 0;
+
+	uint32_t flags = KEY_JOURNALLED;
+	if (write->is_first)
+		flags |= KEY_FIRST;
+	if (!version_equal(write->stored, write->version))
+		flags |= KEY_STORED_APART;
+	return flags;
+}
+
 void txn_write_append(struct buf *out, const struct txn_write *write)
 {
 	KV_ASSERT(write->type << WRITE_TYPE_SHIFT < WRITE_DELTA);
+	uint32_t flags = key_flags_of(write);
 	buf_append_le32(out, write->bucket);
-	sized_append(out, write->key);
+	buf_append_le32(out, (uint32_t)write->key.size | flags);
+	buf_append_slice(out, write->key);
 	version_append(out, write->version);
+	if (flags & KEY_JOURNALLED)
+		version_append(out, write->base);
+	if (flags & KEY_STORED_APART)
+		version_append(out, write->stored);
 	buf_append_u8(out, (uint8_t)(write->tombstone | write->manner << WRITE_MANNER_SHIFT |
 				     write->type << WRITE_TYPE_SHIFT | (write->is_delta ? WRITE_DELTA : 0)));
 	buf_append_le64(out, write->expires_ms);
@@ -118,8 +139,16 @@ void txn_write_append(struct buf *out, const struct txn_write *write)
 bool txn_write_take(struct reader *in, struct txn_write *ret)
 {
 	ret->bucket = reader_le32(in);
-	ret->key = sized_take(in);
+	uint32_t flags = reader_le32(in), key_size = flags & ~(uint32_t)KEY_FLAGS;
+	ret->key = slice_of(reader_take(in, key_size), key_size);
 	ret->version = version_take(in);
+	ret->base = ret->stored = VERSION_NONE;
+	ret->is_first = flags & KEY_FIRST;
+	if (flags & KEY_JOURNALLED) {
+		ret->base = version_take(in);
+		ret->stored = flags & KEY_STORED_APART ? version_take(in) : ret->version;
+		in->failed |= !version_less(ret->base, ret->stored) || version_less(ret->stored, ret->version);
+	}
 	uint8_t form = reader_u8(in);
 	ret->tombstone = form & 1;
 	ret->manner = form >> WRITE_MANNER_SHIFT & MANNER_ALL;
@@ -167,6 +196,68 @@ bool record_unlock(struct record *rec, const struct txn_write *write, struct buf
 	if (!is_flush)
 		life_note(rec, found, write->manner);
 	return true;
+}
+
+bool txn_write_fits(const struct txn_write *write, const struct record *here)
+{
+	KV_ASSERT(txn_write_is_journalled(write));
+
+	/* A copy that the lock's quorum did not have belongs to an attempt that came to nothing. */
+	if (write->is_first)
+		return version_less(here->ver, write->stored);
+
+	return version_equal(here->ver, write->base) && !here->intent;
+}
+
+bool txn_write_make(const struct txn_write *write, const struct record *here, const struct record_life *life,
+		    struct txn_made *made, struct record *ret)
+{
+	KV_ASSERT(txn_write_fits(write, here));
+
+	/* As in a ballot that finds no record, the floor tells that what was dropped may have been an ancestor. */
+	const struct record absent = {.lin_floor = version_max(write->base, VERSION_LEAST)};
+	const struct record *base = write->is_first ? &absent : here;
+
+	struct record r = *base;
+	if (record_hidden(base, write->stored.hlc))
+		r = (struct record){.tombstone = true, .fence = base->fence};
+	r.life = life ? *life : (struct record_life){0};
+
+	bool only_expires =
+		!base->tombstone && r.tombstone && version_equal(write->version, version_of_expiry(base->org));
+	if (only_expires)
+		r.org = write->version;
+	else if (!record_unlock(&r, write, &made->value))
+		return false;
+
+	r.ver = write->stored;
+	r.rid = txn_lineage_id(r.ver);
+	r.result = 0;
+	r.strong = true;
+	r.weak = false;
+	r.lin_floor = VERSION_NONE;
+	record_lineage(base, r.ver.hlc, made->lin, &r);
+	if (r.life.born != 0) {
+		life_note_touch(&r, base);
+		life_shorten(&r);
+	}
+	*ret = r;
+	return true;
+}
+
+enum txn_fate txn_record_fate(const struct txn_record *record, const struct txn_name *holder)
+{
+	if (record->state == TXN_ABSENT)
+		return TXN_FATE_UNKNOWN;
+
+	if (txn_record_names(record, holder))
+		return record->state == TXN_DECIDED ? TXN_FATE_COMMITTED : TXN_FATE_OVER;
+
+	/* Its coordinator has gone on to a later attempt. */
+	if (attempt_reuses(holder->attempt) && version_less(holder->attempt, record->name.attempt))
+		return TXN_FATE_OVER;
+
+	return TXN_FATE_OPEN;
 }
 
 bool txn_settle(struct record *rec, uint32_t bucket, struct slice key, const struct txn_record *record,

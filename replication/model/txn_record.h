@@ -62,7 +62,17 @@ struct txn_write {
 	struct slice value;
 	uint8_t manner; /* enum write_manner */
 	bool is_delta;  /* `value` is encoded against the value under the lock (value_delta.h) */
+
+	/* Only under a journalled lock, where each replica makes the new record by itself. */
+	struct version stored; /* the version of that record; none: the lock is an intent */
+	struct version base;   /* the version of the record under the lock; if that is absent, the drop floor */
+	bool is_first;         /* that record is absent */
 };
+
+static inline bool txn_write_is_journalled(const struct txn_write *write)
+{
+	return !version_is_none(write->stored);
+}
 
 /** Bytes with their size before them. */
 void sized_append(struct buf *out, struct slice bytes);
@@ -80,6 +90,9 @@ MUST_USE bool txn_write_take(struct reader *in, struct txn_write *ret);
 
 /** Adds the RESPONSE of the member RID to that of its group. */
 void txn_member_append(struct buf *out, struct request_id rid, struct slice response);
+
+/** False if RID left the group before it was decided. */
+MUST_USE bool txn_member_find(struct slice members, struct request_id rid, struct slice *ret_response);
 
 static inline bool txn_record_is_decided(const struct txn_record *record)
 {
@@ -113,6 +126,39 @@ MUST_USE bool txn_record_find(const struct txn_record *record, const struct txn_
  * failed, and a quorum has a newer one.
  */
 MUST_USE bool record_unlock(struct record *rec, const struct txn_write *write, struct buf *made);
+
+/** True if a replica whose copy is HERE can make the record of WRITE, which is journalled, and has not got it yet. */
+bool txn_write_fits(const struct txn_write *write, const struct record *here);
+
+/** The memory that a record made by txn_write_make points into, besides its write and its base. */
+struct txn_made {
+	struct lineage lin[LIN_MAX];
+	struct buf value; /* empty at first; the caller releases it */
+};
+
+/**
+ * Makes *RET the record that WRITE leaves on HERE, which it fits. All replicas make the same. A delta needs the value of HERE. With
+ * LIFE, which is that of HERE, the record carries its life on. False if the delta is damaged.
+ */
+MUST_USE bool txn_write_make(const struct txn_write *write, const struct record *here,
+			     const struct record_life *life, struct txn_made *made, struct record *ret);
+
+/** All that transactions write to a key forms one lane, so that it takes little room in the lineage. Nobody looks it up. */
+static inline struct request_id txn_lineage_id(struct version ver)
+{
+	return (struct request_id){.client = UINT64_C(0x6574697277657200), .seq = REQUEST_LANE | ver.hlc};
+}
+
+/** What the record of a lock's holder says about it. */
+enum txn_fate {
+	TXN_FATE_OPEN,      /* it has not committed, and after an ABORT never will */
+	TXN_FATE_COMMITTED, /* the record has its writes */
+	TXN_FATE_OVER,      /* it cannot commit any more, and a quorum has all that it may have written */
+	TXN_FATE_UNKNOWN,   /* there is no record, so it is open unless that has expired */
+};
+
+/** RECORD is that of HOLDER, followed if it is linked. */
+enum txn_fate txn_record_fate(const struct txn_record *record, const struct txn_name *holder);
 
 /**
  * Makes REC, which has its value, what the key holds according to RECORD. That is the transaction record which REC's intent names,

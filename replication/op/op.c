@@ -143,6 +143,7 @@ void op_forget_replies(struct node_core *core, struct op *op)
 	op->drop_max = VERSION_NONE;
 	op->fence_max = 0;
 	op->read.fetch_tried = 0;
+	op->stuck = 0;
 	op->rejected = 0;
 }
 
@@ -292,6 +293,19 @@ void op_begin(struct node_core *core, struct op *op, enum op_phase phase, struct
 	op_await(core, op);
 }
 
+/** True if OP is a read that may not miss a transaction which has committed. */
+static bool op_minds_locks(const struct op *op)
+{
+	if (op->opcode != OP_GET || MUTANT(txnstale))
+		return false;
+
+	if (op_is_internal(op))
+		return op->level == LEVEL_STRONG;
+
+	bool is_eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
+	return !is_eventual || (replies_are_several(op->read.replies) && !op_is_local(op));
+}
+
 struct msg *op_message(struct node_core *core, struct op *op, uint16_t opcode)
 {
 	struct msg *m = core_msg(core, opcode, op->id, /* reply= */ false);
@@ -300,6 +314,8 @@ struct msg *op_message(struct node_core *core, struct op *op, uint16_t opcode)
 	m->replica.partition = op->partition;
 	m->replica.bucket = op->bucket;
 	m->replica.key = blob_slice(op->key);
+	m->replica.minds_locks = opcode == OP_READ && op_minds_locks(op);
+	m->replica.holder = op->paxos.holder;
 	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
 	m->replica.deadline_ms = (uint32_t)MAX(left_us / USEC_PER_MSEC, (usec_t)1);
 	return m;
@@ -351,6 +367,12 @@ bool op_back_off(struct node_core *core, struct op *op)
 	usec_t span_us = MIN(RETRY_BACKOFF_MIN_US << doublings, RETRY_BACKOFF_MAX_US);
 	usec_t at_us = core->now.mono_us + rng_between(&core->rng, span_us / 4, span_us);
 	op->retries++;
+
+	/* The replicas keep the key free for a moment only. */
+	if (op->is_woken)
+		at_us = core->now.mono_us;
+	op->is_woken = false;
+
 	return op_wait(core, op, at_us - core->now.mono_us);
 }
 
@@ -361,6 +383,10 @@ uint32_t op_reachable(const struct node_core *core, const struct op *op)
 		bits |= detector_is_reachable(core, op->row.nodes[i]) ? 1u << i : 0;
 	return bits;
 }
+
+const char op_stuck_text[] =
+	"a transaction has locked the key, and its outcome is unknown until a quorum of its other keys returns; "
+	"bring the missing nodes back, and see 'kvctl explain'";
 
 const char op_no_room_text[] =
 	"too many replicas have nearly full disks and refuse writes that need more space; free "
@@ -715,23 +741,10 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	op_answer(core, op, m);
 }
 
-bool op_may_meet_locks(const struct node_core *core, const struct op *op)
-{
-	const struct catalog *c = core->catalog;
-	const struct catalog_bucket *named =
-		c && c->bucket_count > 0 ? catalog_bucket_numbered(c, op->bucket) : NULL;
-	/* A bucket that this node has not heard of is not confirmed, so it has no locks (catalog_confirm.h). */
-	return named ? named->policy.strong_writes : !c || catalog_is_spare(c, op->bucket);
-}
-
 bool op_meets_lock(struct node_core *core, struct op *op)
 {
 	const struct record *rec = &op->best.rec;
-	if (!rec->intent || op_is_internal(op) || version_at_most(rec->ver, op->drop_max))
-		return false;
-	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
-	bool needs_quorum = replies_are_several(op->read.replies) && !op_is_local(op);
-	if ((eventual && !needs_quorum) || MUTANT(txnstale))
+	if (!rec->intent || op_is_internal(op) || version_at_most(rec->ver, op->drop_max) || !op_minds_locks(op))
 		return false;
 	core->hooks.locked(core, op, rec);
 	return true;

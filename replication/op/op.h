@@ -61,6 +61,7 @@ enum op_purpose {
 	FOR_REAPING,        /* op_reap */
 	FOR_HAND_OVER,      /* op_hand_over */
 	FOR_EVENTUAL_WRITE, /* op_finish_eventual */
+	FOR_LOCK,           /* op_read_past_locks */
 };
 
 struct op_task {
@@ -220,6 +221,7 @@ struct op {
 	uint32_t hedged;         /* bits: of them, those that were asked only when others did not do */
 	usec_t hedged_us;        /* when */
 	uint32_t rejected;       /* bits: answered REJECT, or refused by clock */
+	uint32_t stuck;          /* bits: have a lock that cannot end */
 	struct offer_state offer;
 
 	/* of the whole operation */
@@ -230,6 +232,8 @@ struct op {
 	uint32_t retries;
 	bool clock_refused; /* a replica found our versions too far ahead */
 	bool no_room;       /* a replica refused the value because its disk is nearly full */
+	bool met_lock;      /* a replica has answered that the key is locked */
+	bool is_woken;      /* such a lock has ended during the present round */
 
 	struct read_state read;
 	struct eventual_state eventual;
@@ -369,6 +373,12 @@ static inline bool op_expects_majority(const struct node_core *core, const struc
 	return row_majority(&op->row, standing_better(core, &op->row, STANDING_CUT_OFF));
 }
 
+/** True if locks that cannot end leave no majority. */
+static inline bool op_is_locked_out(const struct node_core *core, const struct op *op)
+{
+	return op->stuck != 0 && !row_majority(&op->row, op_reachable(core, op) & ~op->stuck);
+}
+
 /** Answers it wants: 1 of the old set, a majority or all of both. */
 struct need op_need(const struct op *op);
 
@@ -444,7 +454,7 @@ enum kv_status op_put_version(struct node_core *core, const struct op *op, struc
 /** The record of the eventual write OP under VERSION. It points into OP. */
 struct record op_put_record(const struct op *op, struct version version);
 
-extern const char op_sealed_text[], op_ahead_text[], op_no_clock_text[], op_no_quorum_text[];
+extern const char op_stuck_text[], op_sealed_text[], op_ahead_text[], op_no_clock_text[], op_no_quorum_text[];
 
 /* The kinds. Each takes over OP and answers it. */
 void op_get_start(struct node_core *core, struct op *op);
@@ -466,6 +476,13 @@ MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice ke
 
 /** As op_repair, with a strong read. */
 MUST_USE bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done);
+
+/**
+ * Reads a key from a quorum as it is stored, whatever locks it has, and changes nothing. DONE is called once, never within this call.
+ * False, and DONE is never called, if too much is in flight.
+ */
+MUST_USE bool op_read_past_locks(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done,
+				 void *owner);
 
 /** Tells the replicas that the deletion with the origin DELETED is on a quorum, so the key leaves their indexes. */
 void op_unlist(struct node_core *core, const struct op *op, struct version deleted);
@@ -532,6 +549,12 @@ void op_update_run(struct node_core *core, struct op *op);
 /** OP, which is in PHASE_STORING, may send its ACCEPT. */
 void op_replies_stored(struct node_core *core, struct op *op);
 
+/** A lock on the key that has refused a ballot of this core has ended: UNLOCKED. */
+void op_unlocked(struct node_core *core, node_id from, const struct msg *m);
+
+/** The reply to the LOOK of a scan. */
+void op_scan_looked(struct node_core *core, node_id from, const struct msg *m);
+
 /** A strong read that found no stable record goes on by ballot. */
 void op_update_identity(struct node_core *core, struct op *op);
 
@@ -552,7 +575,10 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 MUST_USE bool op_meets_lock(struct node_core *core, struct op *op);
 
 /** True if OP's bucket may have transactions. Every strong write there needs a ballot, which sees their locks. */
-bool op_may_meet_locks(const struct node_core *core, const struct op *op);
+static inline bool op_may_meet_locks(const struct node_core *core, const struct op *op)
+{
+	return core_may_have_locks(core, op->bucket);
+}
 
 /** Answers a read with the committed value of the best record, or not found. */
 void op_answer_record(struct node_core *core, struct op *op, bool visible);

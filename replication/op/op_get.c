@@ -71,7 +71,7 @@ static struct need get_need(const struct op *op)
 	uint32_t old = quorum_count(op->row.old), majority = quorum_majority(old);
 	if (op_is_for(op, FOR_HAND_OVER))
 		return need_old(majority); /* members to be do not count, and may be waiting for this */
-	if (is_strong(op))
+	if (is_strong(op) || op_is_for(op, FOR_LOCK))
 		return op_majority(op);
 	if (op_is_internal(op) || op->read.names_all)
 		return need_all(&op->row);
@@ -144,7 +144,7 @@ static const char *shortage_text(struct node_core *core, const struct op *op)
 
 static void get_unavailable(struct node_core *core, struct op *op)
 {
-	if (is_session(op))
+	if (is_session(op) && op->stuck == 0)
 		level_fail_session(core, op);
 	else
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
@@ -171,7 +171,7 @@ static void get_again(struct node_core *core, struct op *op)
 	/* A session waits for a replica to come back as it waits for the write. */
 	bool hopeless = !is_session(op) && !awaits_quorum(core, op) &&
 			!row_meets(&op->row, op_reachable(core, op), get_need(op));
-	if (hopeless || level_client_can_wait(core, op) || !op_back_off(core, op))
+	if (hopeless || op_is_locked_out(core, op) || level_client_can_wait(core, op) || !op_back_off(core, op))
 		get_unavailable(core, op);
 }
 

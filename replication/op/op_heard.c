@@ -122,6 +122,9 @@ void op_note_abandoned(struct node_core *core, const struct op *op)
 
 const char *op_unreachable_text(const struct node_core *core, const struct op *op, const char *text)
 {
+	if (op->met_lock && op_reaches_majority(core, op))
+		return op_stuck_text;
+
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (detector_link_is_bad(core, op->row.nodes[i]))
 			return "this node cannot reach replicas of the key that are up; use another node";
@@ -130,6 +133,29 @@ const char *op_unreachable_text(const struct node_core *core, const struct op *o
 		return OP_STALLED_TEXT;
 	/* A strong read that has to write back cannot do so. */
 	return setback_wait_ms(core) > 0 && op_reaches_majority(core, op) ? setback_text(core) : text;
+}
+
+/** A lock is a rival, as a higher ballot is. */
+static void note_lock(struct op *op, uint32_t position, const struct msg_replica_reply *answer)
+{
+	op->met_lock = true;
+	op->rejected |= 1u << position;
+	if (answer->is_stuck)
+		op->stuck |= 1u << position;
+}
+
+void op_unlocked(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct op *op = turn_running(core, m->request.bucket, m->request.key);
+	if (!op || !op->met_lock)
+		return;
+
+	COVER(lock_wakes_ballot);
+	op->retries = 0;
+	if (op->phase == PHASE_BACKOFF)
+		op_set_timer(core, op, core->now.mono_us);
+	else
+		op->is_woken = true;
 }
 
 void op_replica_answer(struct node_core *core, node_id from, const struct msg *m)
@@ -144,6 +170,8 @@ void op_replica_answer(struct node_core *core, node_id from, const struct msg *m
 	usec_t took_us = core->now.mono_us - op_asked_us(op, (uint32_t)position);
 	if (is_refusal(m->answer.answer) && !m->answer.no_base)
 		detector_request_refused(core, from);
+	else if (m->answer.answer == ANSWER_LOCKED)
+		note_lock(op, (uint32_t)position, &m->answer);
 	else if (op->opcode != OP_REWRITE || !op->no_sync) /* else it was allowed to be slow */
 		detector_replica_answered(core, from, work_of(m->opcode), took_us);
 	/* The replicas have changed, and that replica knows it first: with the map the operation begins anew. */

@@ -59,6 +59,15 @@ static struct op *start_soon(struct node_core *core, uint32_t bucket, struct sli
 	return op;
 }
 
+bool op_read_past_locks(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner)
+{
+	const struct op_task task = {.purpose = FOR_LOCK, .done = done, .owner = owner};
+	struct op *op = internal_new(core, bucket, key, LEVEL_EVENTUAL, task);
+	if (op)
+		op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
+	return op != NULL;
+}
+
 bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, bool every, op_done_fn done,
 		  void *owner)
 {

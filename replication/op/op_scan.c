@@ -9,6 +9,8 @@
 #include "replication/model/page_set.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
+#include "replication/replica/lock_table.h"
+#include "replication/replica/partition.h"
 #include "replication/replica/replica.h"
 #include "replication/replica/rescue.h"
 #include "replication/tree/tree.h"
@@ -23,14 +25,14 @@ struct scan_request {
 	uint32_t limit;
 	uint32_t reads; /* of the disk, so far */
 	bool lists_pages;
-	uint32_t prefix_size;
-	uint8_t prefix[];
+	uint32_t prefix_size, cursor_size;
+	uint8_t bytes[]; /* of both */
 };
 
 static void keep_request(struct op *op, const struct msg_request *r)
 {
 	uint32_t limit = r->limit ? MIN(r->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX;
-	op->write.value = blob_new_uninit(sizeof(struct scan_request) + r->prefix.size);
+	op->write.value = blob_new_uninit(sizeof(struct scan_request) + r->prefix.size + r->cursor.size);
 	KV_ASSERT(op->write.value);
 	struct scan_request *kept = (struct scan_request *)(void *)op->write.value->data;
 	*kept = (struct scan_request){.raw = r->raw,
@@ -38,9 +40,12 @@ static void keep_request(struct op *op, const struct msg_request *r)
 				      .keys_only = r->range.keys_only,
 				      .lists_pages = request_lists_pages(OP_SCAN, r),
 				      .limit = limit,
-				      .prefix_size = (uint32_t)r->prefix.size};
+				      .prefix_size = (uint32_t)r->prefix.size,
+				      .cursor_size = (uint32_t)r->cursor.size};
 	if (r->prefix.size > 0)
-		memcpy(kept->prefix, r->prefix.data, r->prefix.size);
+		memcpy(kept->bytes, r->prefix.data, r->prefix.size);
+	if (r->cursor.size > 0)
+		memcpy(kept->bytes + r->prefix.size, r->cursor.data, r->cursor.size);
 }
 
 static disk_scan_fn op_scan_done;
@@ -84,10 +89,49 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 		.on = true,
 		.all_buckets = want->all_buckets,
 		.bucket = op->bucket,
-		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
+		.prefix = actions_copy_slice(core->out, slice_of(want->bytes, want->prefix_size)),
 		.hides = want->lists_pages ? is_unarchived : is_unlisted,
 		.leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
+}
+
+static void read_first_rows(struct node_core *core, struct op *op)
+{
+	struct scan_request *want = (struct scan_request *)(void *)op->write.value->data;
+	struct disk_scan scan = {.table = DISK_DATA, .partition = op->partition};
+	const struct slice cursor = slice_of(want->bytes + want->prefix_size, want->cursor_size);
+
+	bool is_position = page_seek(actions_copy_slice(core->out, cursor), &scan);
+	KV_ASSERT(is_position);
+	want->leaf_end = choose_leaf_end(core, &scan);
+	read_rows(core, op, scan, want->limit);
+}
+
+/** Asks this core to store what the holders of the page's locks have committed. It always replies. */
+static void look_at_locks(struct node_core *core, const struct op *op, const struct msg_request *r)
+{
+	struct msg *m = core_msg(core, OP_LOOK, op->id, /* reply= */ false);
+
+	m->request = (struct msg_request){.bucket = r->bucket,
+					  .all_buckets = r->all_buckets,
+					  .prefix = actions_copy_slice(core->out, r->prefix),
+					  .partition = op->partition,
+					  .raw = true};
+	core_send(core, core->self, m);
+}
+
+void op_scan_looked(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct op *op = op_find(core, m->id);
+	if (!op || op->class != &op_scan_class || from != core->self)
+		return;
+
+	if (m->result.status == KV_OK) {
+		read_first_rows(core, op);
+		return;
+	}
+	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, op_stuck_text);
+	op_free(core, op);
 }
 
 void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
@@ -108,9 +152,11 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 		return;
 	}
 	keep_request(op, r);
-	struct scan_request *want = (struct scan_request *)(void *)op->write.value->data;
-	want->leaf_end = choose_leaf_end(core, &scan);
-	read_rows(core, op, scan, want->limit);
+	bool minds_locks = r->raw && (r->minds_locks || op->level == LEVEL_STRONG);
+	if (minds_locks && (lock_table_has_holder(core) || !partitions_are_loaded(core)))
+		look_at_locks(core, op, r);
+	else
+		read_first_rows(core, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 

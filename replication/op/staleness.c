@@ -144,6 +144,9 @@ static void take_report(const struct node_core *core, struct staleness_report *l
 
 	if (h->map_epoch != core->map->desc.epoch)
 		return;
+
+	/* A lock may last long without any write, so it does not make this node behind. */
+	lag_ms = MAX(lag_ms, (uint64_t)h->lock_age_ms);
 	if (lag_ms >= h->sent_us / USEC_PER_MSEC || h->sent_us - lag_ms * USEC_PER_MSEC < lane->known_us)
 		return;
 	lane->known_us = h->sent_us - lag_ms * USEC_PER_MSEC;

@@ -9,6 +9,9 @@
  *   asker's time   known_us <---- lag ---- sent_us ------------------- now
  *                           told by the other       heartbeat under way and since
  *
+ * A transaction's coordinator need be no replica. So a replica of each lock's quorum answers for its write, from the time of the lock until
+ * the others have the write or a hint (lock_table_age_ms).
+ *
  * What a node acknowledged and did not hint before it crashed is lost to it. So for a node that was started again, told times
  * cover its present life only, and a key is trusted once a majority of its replicas was read in that life and this node's copy
  * was found the newest (or, where this node itself was started again, in its own life): then every write that a majority stored in

@@ -3,7 +3,6 @@
 
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
-#include "replication/model/intent.h"
 #include "replication/peers/detector.h"
 
 /* A node that has just responded again is about to be up, so requests should wait for it. */
@@ -53,12 +52,6 @@ static bool is_cut_off(const struct node_core *core)
 	for (uint32_t p = 0; p < map->partitions && served < needed; p++)
 		served += isolation_has_quorum(core, (uint16_t)p);
 	return served < needed;
-}
-
-bool isolation_bars_transaction(const struct node_core *core, struct request_id rid)
-{
-	uint8_t bytes[TXN_RECORD_KEY_SIZE];
-	return core->map && !isolation_has_quorum(core, core_locate(core, txn_record_key(rid, bytes)).partition);
 }
 
 uint32_t isolation_count(const struct node_core *core)

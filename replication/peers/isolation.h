@@ -26,14 +26,6 @@ bool isolation_has_quorum(const struct node_core *core, uint16_t partition);
 /** True if the core reaches any replica that has all of PARTITION. */
 bool isolation_has_replica(const struct node_core *core, uint16_t partition);
 
-enum { ISOLATION_DRAWS_MAX = 64 }; /* of IDs for one transaction */
-
-/**
- * True if the record of a transaction with RID would have no quorum. Its locks could then be neither committed nor aborted until
- * the outage ends, so whoever chooses the ID draws another.
- */
-bool isolation_bars_transaction(const struct node_core *core, struct request_id rid);
-
 /** The number of partitions of which CORE, which has a map, reaches no quorum. */
 uint32_t isolation_count(const struct node_core *core);
 

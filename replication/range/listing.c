@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proto/key_range.h"
 #include "replication/core/actions.h"
+#include "replication/core/call.h"
 #include "replication/index/index.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
@@ -15,6 +16,12 @@
 #include "replication/replica/replica.h"
 #include "replication/replica/rescue.h"
 #include "schema/stored.h"
+
+/** Asks one core of this node to store what the holders of its locks have committed. */
+struct listing_look {
+	struct core_call call;
+	struct listing *listing;
+};
 
 struct listing {
 	struct ilink link;
@@ -28,6 +35,8 @@ struct listing {
 	uint32_t rows_max;
 	struct key_range range;
 	struct partition_set partitions;
+	struct listing_look *looks; /* one for each core, or NULL */
+	uint32_t pending;           /* of those */
 };
 
 void listings_init(struct node_core *core) { ilist_init(&core->listings->all); }
@@ -36,6 +45,9 @@ static void listing_free(struct node_core *core, struct listing *l)
 {
 	KV_ASSERT(core->listings->count > 0);
 	core->listings->count--;
+	for (uint32_t i = 0; l->looks && i < core->config.shard_count; i++)
+		call_cancel(core, &l->looks[i].call);
+	free(l->looks);
 	ilist_remove(&l->link);
 	key_range_release(&l->range);
 	free(l);
@@ -102,6 +114,40 @@ static void read_rows(struct node_core *core, struct listing *l)
 	core_scan(core, &scan, listing_scan_done, l);
 }
 
+static void on_looked(struct node_core *core, struct core_call *call, const struct msg *m)
+{
+	struct listing *l = container_of(call, struct listing_look, call)->listing;
+	KV_ASSERT(l->pending > 0);
+
+	if (!m || m->result.status != KV_OK)
+		reply(core, l, &(struct msg_result){.status = KV_UNAVAILABLE});
+	else if (--l->pending == 0)
+		read_rows(core, l);
+}
+
+/** The index is that of the whole node, but each core knows only its own locks. */
+static void look_at_locks(struct node_core *core, struct listing *l)
+{
+	l->pending = core->config.shard_count;
+	l->looks = xcalloc(l->pending, sizeof *l->looks);
+
+	for (uint32_t shard = 0; shard < core->config.shard_count; shard++) {
+		struct msg *m = core_msg(core, OP_LOOK, 0, /* reply= */ false);
+		m->request = (struct msg_request){.bucket = l->bucket, .partition = (uint16_t)shard};
+
+		/* A bound may be one byte longer than any key. Cutting the lower one, or leaving out the upper one, only widens the range. */
+		const struct slice first = buf_slice(&l->range.first), end = buf_slice(&l->range.end);
+		m->request.range.from =
+			actions_copy_slice(core->out, slice_of(first.data, MIN(first.size, (size_t)KEY_SIZE_MAX)));
+		if (end.size <= KEY_SIZE_MAX)
+			m->request.range.to = actions_copy_slice(core->out, end);
+
+		l->looks[shard].listing = l;
+		call_start(core, &l->looks[shard].call, core->self, shard, m, DEADLINE_DEFAULT_MS * USEC_PER_MSEC,
+			   on_looked);
+	}
+}
+
 void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
@@ -125,10 +171,12 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 		       MIN(r->range.partitions.size, sizeof l->partitions.bits));
 	ilist_push_back(&core->listings->all, &l->link);
 	enum kv_status status = ++core->listings->count > LISTINGS_MAX ? KV_OVERLOADED : judge(core, l);
-	if (status == KV_OK)
-		read_rows(core, l);
-	else
+	if (status != KV_OK)
 		reply(core, l, &(struct msg_result){.status = status});
+	else if ((l->strong || r->minds_locks) && core_may_have_locks(core, l->bucket))
+		look_at_locks(core, l);
+	else
+		read_rows(core, l);
 }
 
 /**

@@ -342,6 +342,7 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 		.cursor = actions_copy_slice(core->out, q->cursor),
 		.limit = BUGGIFY(core, range_page_short) ? 1 : range_plan_rows(&r->plan, share, r->rows),
 		.level = q->level, /* at strong, a node whose clock is off refuses a SCAN */
+		.minds_locks = r->cover != COVER_ONE && r->cover != COVER_LOCAL,
 	};
 	if (is_ordered(r)) {
 		struct slice partitions = slice_of(share->partitions.bits, (r->plan.partitions + 7) / 8);

@@ -10,6 +10,7 @@
 #include "replication/peers/map_spread.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/repair_limits.h"
+#include "replication/replica/lock_table.h"
 #include "replication/tree/tree.h"
 
 /** A page of keys that is being read for someone. */
@@ -126,7 +127,7 @@ static enum kv_status judge(struct node_core *core, node_id from, const struct m
 	}
 	if (m->epoch < row.config_epoch || row_position(&row, core->self) < 0)
 		return KV_STALE;
-	if (!tree_is_ready(core, m->tree.partition))
+	if (!tree_is_ready(core, m->tree.partition) || lock_table_blocks_move(core, m->tree.partition))
 		return KV_NOT_READY;
 	return core->served->count < TREE_SERVED_MAX ? KV_OK : KV_OVERLOADED;
 }

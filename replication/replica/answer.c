@@ -53,6 +53,13 @@ void answer_no_room(struct node_core *core, node_id to, const struct msg *req)
 	core_send(core, to, m);
 }
 
+void answer_unknown_fate(struct node_core *core, node_id to, const struct msg *req, bool is_stuck)
+{
+	struct msg *m = plain_msg(core, req, ANSWER_LOCKED);
+	m->answer.is_stuck = is_stuck;
+	core_send(core, to, m);
+}
+
 void answer_no_base(struct node_core *core, node_id to, const struct msg *req)
 {
 	struct msg *m = plain_msg(core, req, ANSWER_BUSY);

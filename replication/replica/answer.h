@@ -19,6 +19,9 @@ void answer_no_room(struct node_core *core, node_id to, const struct msg *req);
 /** The same, because REQ is spliced and cannot be made whole. */
 void answer_no_base(struct node_core *core, node_id to, const struct msg *req);
 
+/** To a read that has met a lock, and cannot learn whether its holder has committed. */
+void answer_unknown_fate(struct node_core *core, node_id to, const struct msg *req, bool is_stuck);
+
 /** Sends M, which is copied; its record points into BYTES. */
 void answer_now(struct node_core *core, node_id to, const struct served *served, const struct msg *m,
 		struct blob *bytes);

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/index/lock_row.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/slot.h"
 #include "schema/stored.h"
@@ -121,7 +122,7 @@ void partitions_release(struct node_core *core)
 
 static disk_scan_fn partitions_scanned;
 
-/** Names behind AFTER; those of partitions follow each other. */
+/** Names behind AFTER. Those of locks come first, then a few others, and then those of partitions. */
 static void load_page(struct node_core *core, struct slice after)
 {
 	struct disk_scan scan = {.table = DISK_META,
@@ -149,7 +150,7 @@ void partitions_set_map(struct node_core *core, const struct cluster_map *before
 	if (!all->items) {
 		all->count = core->map->desc.partitions;
 		all->items = xcalloc(all->count, sizeof all->items[0]);
-		load_page(core, slice_str(name_prefix));
+		load_page(core, slice_str(META_PREFIX(META_LOCK)));
 	}
 	note_changes(core, before);
 }
@@ -185,16 +186,33 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	return true;
 }
 
+/** False if ROW is damaged. */
+static bool take_row(struct node_core *core, const struct disk_row *row)
+{
+	if (is_row_name(row->key.key))
+		return load_row(core, row);
+
+	if (!lock_row_is(row->key.key))
+		return true;
+
+	struct lock_row lock;
+	if (!lock_row_read(row->key.key, row->value, &lock))
+		return false;
+
+	core->hooks.lock_found(core, &lock);
+	return true;
+}
+
 static void partitions_scanned(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
 			       bool done)
 {
 	KV_ASSERT(!core->partitions->loaded);
 	for (uint32_t i = 0; i < count; i++) {
-		if (!is_row_name(rows[i].key.key)) {
+		if (slice_compare(rows[i].key.key, slice_str(META_END(META_PARTITION))) >= 0) {
 			done = true;
 			break;
 		}
-		if (load_row(core, &rows[i]))
+		if (take_row(core, &rows[i]))
 			continue;
 		core_stop(core, KV_CORRUPT,
 			  "the stored state of a partition does not match its checksum; replace this node");

@@ -7,7 +7,7 @@
  *   0 u8 format, 1     1 u8 stage     2 u16 size of the cursor     4 seal     20 drop     36 session     52 u64 joined
  *  60 cursor           then u64 XXH3 of all before
  *
- * Until all rows are read, replica requests are answered BUSY.
+ * Until all these rows are read, and those of locks (index/lock_row.h), replica requests are answered BUSY.
  */
 #ifndef KV_REPLICATION_PARTITION_H
 #define KV_REPLICATION_PARTITION_H

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "replication/model/intent.h"
+#include "replication/replica/lock_table.h"
 #include "replication/replica/offer.h"
 #include "replication/replica/replica.h"
 #include "replication/replica/slot.h"
@@ -123,6 +124,11 @@ struct record read_many_take_copy(struct read_many_list *copies, struct msg_offe
 
 /* ---- serving ---- */
 
+static bool is_in_use(const struct node_core *core, const struct msg_replica *r)
+{
+	return slots_find(core->slots, r->bucket, r->key) || lock_table_holder(core, r->bucket, r->key);
+}
+
 /** Sets REC to the copy that READ asks for. KV_OK if that counts. */
 static enum kv_status find_copy(struct node_core *core, node_id from, const struct msg *read, struct record *rec)
 {
@@ -132,7 +138,7 @@ static enum kv_status find_copy(struct node_core *core, node_id from, const stru
 	if (!is_known && MUTANT(batchcold))
 		*rec = (struct record){0};
 	else if (!is_known)
-		return slots_find(core->slots, r->bucket, r->key) ? KV_CONFLICT : KV_NOT_READY;
+		return is_in_use(core, r) ? KV_CONFLICT : KV_NOT_READY;
 
 	if (MUTANT(batchweak))
 		rec->weak = false;

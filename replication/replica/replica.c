@@ -16,9 +16,11 @@
 #include "replication/replica/acceptor.h"
 #include "replication/replica/answer.h"
 #include "replication/replica/ledger.h"
+#include "replication/replica/lock_table.h"
 #include "replication/replica/offer.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/record_cache.h"
+#include "replication/replica/replica_inside.h"
 #include "replication/replica/rescue.h"
 #include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
@@ -104,6 +106,42 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	bool is_delayed = req->opcode == OP_PUSH && ledger_is_delayed(&req->replica);
 	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, is_delayed, puts, count));
 	return true;
+}
+
+bool replica_store_lazily(struct node_core *core, struct slot *slot, const struct msg *req)
+{
+	acceptor_age(&slot->key_state, core->now.mono_us);
+	bool is_stored = store_record(core, slot, req, /* weak= */ false);
+	if (is_stored)
+		let_write_wait(core, slot);
+
+	slots_count_memory(core->slots, slot);
+	return is_stored;
+}
+
+/** The lock that keeps REQ from changing the slot's copy or promise, or NULL. */
+static struct key_lock *lock_against(const struct node_core *core, const struct slot *slot, const struct msg *req)
+{
+	struct key_lock *lock = lock_table_find(core, slot->bucket, slot_key(slot));
+	if (!lock || MUTANT(lockyields))
+		return NULL;
+
+	/* The key was left free for a ballot, which may yet be refused by another replica. */
+	if (!lock->holder) {
+		lock->is_wanted |= req->opcode == OP_PREPARE;
+		return NULL;
+	}
+
+	return version_equal(lock->holder->name.attempt, req->replica.holder) ? NULL : lock;
+}
+
+static void answer_locked(struct node_core *core, struct key_lock *lock, node_id from,
+			  struct msg_replica_reply *ret)
+{
+	COVER(lock_refuses_ballot);
+	*ret = (struct msg_replica_reply){.partition = ret->partition,
+					  .answer = ANSWER_LOCKED,
+					  .is_stuck = core->hooks.lock_refused(core, lock, from)};
 }
 
 /**
@@ -206,20 +244,24 @@ static bool serve_push(struct node_core *core, struct slot *slot, node_id from, 
 		rescue_doubt(core, slot->partition, slot->leaf);
 	if (acceptor_push(&slot->key_state, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
 		return rescue_refused(core, slot, &r->record, in_charge);
-	if (!store_record(core, slot, req, weak))
+	if (lock_against(core, slot, req) || !store_record(core, slot, req, weak))
 		return false;
 	if (r->no_sync)
 		let_write_wait(core, slot);
 	return true;
 }
 
-static bool serve_accept(struct node_core *core, struct slot *slot, const struct msg *req,
+static bool serve_accept(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 			 struct msg_replica_reply *ret)
 {
 	struct key_state *k = &slot->key_state;
 	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
 	const struct msg_replica *r = &req->replica;
-	if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE) {
+	struct key_lock *lock = lock_against(core, slot, req);
+	enum acceptor_verdict verdict = acceptor_accept(k, f, &r->record, accept_way(req), ret);
+	if (verdict == ACCEPTOR_STORE && lock) {
+		answer_locked(core, lock, from, ret);
+	} else if (verdict == ACCEPTOR_STORE) {
 		if (!store_record(core, slot, req, /* weak= */ false))
 			return false;
 		if (r->no_sync)
@@ -232,7 +274,7 @@ static bool serve_accept(struct node_core *core, struct slot *slot, const struct
 		if (r->direct)
 			core->detector->consulted_us = core->now.mono_us;
 	}
-	if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
+	if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next) && !lock)
 		acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
 	return true;
 }
@@ -253,6 +295,11 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 		/* A promise lives in memory; after a restart the clock's durable limit stands for it. */
 		if (r->ballot.hlc > core->clock.limit)
 			return false;
+		struct key_lock *lock = lock_against(core, slot, req);
+		if (lock) {
+			answer_locked(core, lock, from, ret);
+			break;
+		}
 		acceptor_prepare(k, f, r, carriers, ret);
 		if (r->search)
 			k->consulted_us = core->detector->consulted_us = core->now.mono_us;
@@ -263,10 +310,12 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 			*ret = (struct msg_replica_reply){.partition = r->partition, .answer = ANSWER_REJECT};
 			break;
 		}
-		return serve_accept(core, slot, req, ret);
+		return serve_accept(core, slot, from, req, ret);
 	case OP_PUSH:
 		if (!r->purge)
 			return serve_push(core, slot, from, req, ret);
+		if (lock_against(core, slot, req) && !core_is_dropped(core, slot->bucket))
+			return false;
 		purge_record(core, slot, r);
 		ret->answer = ANSWER_STORED;
 		break;
@@ -325,7 +374,7 @@ static bool takes_space(const struct node_core *core, const struct record *here,
  * locks would otherwise keep its keys from being deleted. So may large collections, which shrink only by way of a larger root, a flush
  * or a sweep. Coordinators refuse the commands that add to them.
  */
-static bool lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
+bool replica_lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
 	bool stores = req->opcode == OP_ACCEPT || (req->opcode == OP_PUSH && !req->replica.purge);
 	const struct record *next = &req->replica.record, *here = &slot->key_state.rec;
@@ -379,8 +428,7 @@ static bool serve_cached(struct node_core *core, struct cached *place, node_id f
 	return true;
 }
 
-/** True if REQ needs the value of a record whose head is here: to tell it, to splice it, or to keep what is lost by a write. */
-static bool lacks_value(const struct node_core *core, const struct slot *slot, const struct msg *req)
+bool replica_lacks_value(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
 	if (slot->state != SLOT_HEAD)
 		return false;
@@ -417,7 +465,7 @@ static bool serve_rescued(struct node_core *core, const struct slot *slot, node_
 static void serve_whole(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 			usec_t arrived_us, usec_t taken_us)
 {
-	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
+	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !replica_lacks_value(core, slot, req)));
 	if (req->opcode == OP_UNLIST) {
 		struct disk_key key = disk_key_of(core, slot);
 		if (!rescue_may_be_hidden(core, slot->bucket, slot_key(slot), /* since_us= */ USEC_NEVER))
@@ -429,7 +477,7 @@ static void serve_whole(struct node_core *core, struct slot *slot, node_id from,
 		return;
 	struct carrier carriers[CARRIERS_MAX];
 	struct msg m = answer_of(core, req);
-	if (COVER_IF(lacks_room(core, slot, req), replica_lacks_room)) {
+	if (COVER_IF(replica_lacks_room(core, slot, req), replica_lacks_room)) {
 		answer_no_room(core, from, req);
 		return;
 	}
@@ -502,8 +550,7 @@ static bool may_keep(const struct node_core *core, node_id from, const struct ms
 	return core_has_room(core, USE_STORE, from == core->self ? 0 : req->replica.record.value_size);
 }
 
-/** What can be refused without knowing the key: 0 if nothing. */
-static enum replica_answer refuse(struct node_core *core, node_id from, const struct msg *req)
+enum replica_answer replica_refusal(struct node_core *core, node_id from, const struct msg *req)
 {
 	const struct msg_replica *r = &req->replica;
 	enum replica_answer refusal = refuse_row(core, from, req);
@@ -580,7 +627,7 @@ static bool answer_dropped(struct node_core *core, node_id from, const struct ms
 
 static disk_read_fn replica_loaded;
 
-static void load(struct node_core *core, struct slot *slot)
+void replica_load(struct node_core *core, struct slot *slot)
 {
 	if (slot->state == SLOT_LOADING)
 		return;
@@ -603,7 +650,7 @@ static void park(struct node_core *core, struct slot *slot, node_id from, const 
 		core->stats.offers_missed++;
 	p->taken_us = core->now.mono_us;
 	slots_park(core->slots, slot, p);
-	load(core, slot);
+	replica_load(core, slot);
 }
 
 bool replica_may_inspect(struct node_core *core, uint16_t partition)
@@ -638,7 +685,7 @@ void replica_inspect(struct node_core *core, const struct disk_key *key, struct 
 	inspection->early = false;
 	ilist_push_back(&slot->inspections, &inspection->link);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
-		load(core, slot);
+		replica_load(core, slot);
 		return;
 	}
 	show(core, slot, /* only_early= */ false);
@@ -659,7 +706,7 @@ void replica_inspect_early(struct node_core *core, const struct disk_key *key, s
 		before = before->prev;
 	inspection->early = true;
 	ilist_insert_after(before, &inspection->link);
-	load(core, slot);
+	replica_load(core, slot);
 }
 
 bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_value,
@@ -686,7 +733,7 @@ bool replica_warm(struct node_core *core, const struct disk_key *key, bool want_
 
 	inspection->early = false;
 	ilist_push_back(&slot->inspections, &inspection->link);
-	load(core, slot);
+	replica_load(core, slot);
 	return true;
 }
 
@@ -703,6 +750,22 @@ static bool is_placed_well(const struct node_core *core, const struct msg_replic
 	       hash_partition(key_hash(r->key), core->map->desc.partitions) == r->partition;
 }
 
+/** True if READ has met a lock whose holder may have committed, and now waits for its fate. */
+static bool awaits_holder(struct node_core *core, node_id from, const struct msg *read, usec_t arrived_us)
+{
+	const struct msg_replica *r = &read->replica;
+	struct key_lock *lock = r->minds_locks ? lock_table_find(core, r->bucket, r->key) : NULL;
+	if (!lock || !lock->holder || MUTANT(lockunseen))
+		return false;
+
+	struct parked *parked = parked_new(from, arrived_us, read);
+	if (parked)
+		core->hooks.lock_met(core, lock, parked);
+	else
+		answer_plain(core, from, read, ANSWER_BUSY);
+	return true;
+}
+
 static void take_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us, bool absent)
 {
 	const struct msg_replica *r = &m->replica;
@@ -717,12 +780,12 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		answer_plain(core, from, m, ANSWER_BUSY);
 		return;
 	}
-	enum replica_answer refusal = refuse(core, from, m);
+	enum replica_answer refusal = replica_refusal(core, from, m);
 	if (refusal) {
 		answer_plain(core, from, m, refusal);
 		return;
 	}
-	if (answer_dropped(core, from, m))
+	if (answer_dropped(core, from, m) || (m->opcode == OP_READ && awaits_holder(core, from, m, arrived_us)))
 		return;
 	struct cached *place = record_cache_find(&core->slots->cache, r->bucket, r->key);
 	struct slot *slot = place ? place->slot : NULL;
@@ -737,18 +800,18 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 	if (!slot) {
 		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);
 		slot = slots_add(core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
-		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
+		core->stats.record_cache_hits += slot->state != SLOT_COLD && !replica_lacks_value(core, slot, m);
 	}
 	slots_touch(core->slots, slot, core->now.mono_us);
 	slot->copied = absent;
 	if (COVER_IF(absent && slot->state == SLOT_COLD, transfer_needs_no_read))
 		slot->state = SLOT_READY;
 	if (slot->state == SLOT_COLD && from != core->self && offer_take(core, slot, &r->offer) &&
-	    !lacks_value(core, slot, m))
+	    !replica_lacks_value(core, slot, m))
 		core->stats.offers_taken++;
 	if (MUTANT(offerdirty) && offer_matches(core, slot->partition, slot->leaf, &r->offer))
 		slot->write_token = 0;
-	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
+	if (COVER_IF(replica_lacks_value(core, slot, m), head_is_not_enough))
 		slot_forget_record(slot);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
 		park(core, slot, from, m, arrived_us);
@@ -763,6 +826,14 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	take_request(core, from, m, arrived_us, /* absent= */ false);
+}
+
+void replica_resume(struct node_core *core, struct parked *read)
+{
+	/* A lock that was granted since belongs to an attempt that had not committed when the read began. */
+	read->msg.replica.minds_locks = false;
+	take_request(core, read->from, &read->msg, read->arrived_us, /* absent= */ false);
+	parked_free(read);
 }
 
 bool replica_recall(struct node_core *core, uint32_t bucket, struct slice key, bool want_value, struct record *ret)
@@ -787,8 +858,11 @@ bool replica_peek(struct node_core *core, node_id from, const struct msg *m, str
 	const struct msg_replica *r = &m->replica;
 	KV_ASSERT(m->opcode == OP_READ);
 	KV_VERIFY_ASSERT(is_placed_well(core, r));
-	if (!partitions_are_loaded(core) || core->feed_loading || refuse(core, from, m) || awaits_catalog(core) ||
-	    core_is_dropped(core, r->bucket) || !replica_recall(core, r->bucket, r->key, r->want_value, ret))
+	if (lock_table_holder(core, r->bucket, r->key) && !MUTANT(batchlocked))
+		return false;
+	if (!partitions_are_loaded(core) || core->feed_loading || replica_refusal(core, from, m) ||
+	    awaits_catalog(core) || core_is_dropped(core, r->bucket) ||
+	    !replica_recall(core, r->bucket, r->key, r->want_value, ret))
 		return false;
 	core->stats.replica_requests++;
 	core->stats.record_cache_hits++;
@@ -820,7 +894,7 @@ static void serve_parked(struct node_core *core, struct slot *slot, const struct
 		core->stats.replica_expired++;
 		return;
 	}
-	enum replica_answer refusal = refuse(core, p->from, &p->msg);
+	enum replica_answer refusal = replica_refusal(core, p->from, &p->msg);
 	if (refusal)
 		answer_plain(core, p->from, &p->msg, refusal);
 	else if (!answer_dropped(core, p->from, &p->msg))

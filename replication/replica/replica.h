@@ -9,11 +9,14 @@
 /** Handles a request from FROM (the own node included). M is borrowed. */
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us);
 
+/** Serves and frees READ, which the hook lock_met has taken over. */
+void replica_resume(struct node_core *core, struct parked *read);
+
 /** The key's record, if this core has it in memory and it is durable. It is valid until the next change of the replica. */
 MUST_USE bool replica_recall(struct node_core *core, uint32_t bucket, struct slice key, bool want_value,
 			     struct record *ret);
 
-/** The same for M, a READ of a key of this core. Also false if M would be refused. */
+/** The same for M, a READ of a key of this core. Also false if M would be refused, or the key is locked. */
 MUST_USE bool replica_peek(struct node_core *core, node_id from, const struct msg *m, struct record *ret);
 
 /**

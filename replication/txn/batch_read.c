@@ -37,7 +37,7 @@ struct batch_read {
 	batch_read_fn *done;
 	uint64_t epoch;
 	bool confirms;    /* see batch_read_confirm */
-	bool only_checks; /* it validates, or needs no value; all keys would be costly to fall back on */
+	bool only_checks; /* it needs no value; all keys would be costly to fall back on */
 	bool allows_gaps; /* it goes on when a key is unsettled */
 	bool relays;      /* this node's sources go first, and make offers */
 	bool again;       /* in the second round */
@@ -72,14 +72,6 @@ static void drop_sources(struct node_core *core, struct batch_read *b)
 	while (b->count > 0)
 		source_free(core, b->others[--b->count]);
 	buf_release(&b->offers);
-}
-
-/** True if TXN holds locks, and reads only its other keys. Otherwise it takes a snapshot. */
-static bool validates(const struct txn *txn) { return txn->commit != NULL; }
-
-static bool is_read(const struct txn *txn, const struct step_key *key)
-{
-	return !validates(txn) || key->is_unlocked;
 }
 
 void batch_read_free(struct node_core *core, struct txn *txn)
@@ -384,7 +376,7 @@ static void unsettle_expiring(struct node_core *core, struct batch_read *b)
 
 	for (uint32_t i = 0; i < steps->key_count && !MUTANT(batchexpired); i++) {
 		const struct step_key *k = &steps->keys[i];
-		if (k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms && is_read(b->txn, k))
+		if (k->now.expires_ms != 0 && k->now.expires_ms <= latest_ms)
 			unsettle(core, b, i);
 	}
 }
@@ -392,12 +384,6 @@ static void unsettle_expiring(struct node_core *core, struct batch_read *b)
 /* ---- the end ---- */
 
 static timer_fn on_pause_end;
-
-/** Reads of uncached keys say nothing about validations, and contended validations nothing about reads. */
-static uint64_t *failures_of(struct node_core *core, const struct txn *txn)
-{
-	return validates(txn) ? &core->txns->validation_failures : &core->txns->batch_failures;
-}
 
 /** True if B will start again. */
 static bool insist(struct node_core *core, struct batch_read *b)
@@ -421,9 +407,9 @@ static void note_outcome(struct node_core *core, const struct batch_read *b)
 		return;
 
 	if (is_mostly_settled(b))
-		*failures_of(core, b->txn) = 0;
+		core->txns->batch_failures = 0;
 	else if (b->has_asked && !b->has_own_gaps)
-		++*failures_of(core, b->txn);
+		++core->txns->batch_failures;
 }
 
 /** STATUS is KV_OK if all copies of the settled keys agree, and KV_CONFLICT if a key is being written. */
@@ -434,11 +420,8 @@ static void finish(struct node_core *core, struct batch_read *b, enum kv_status 
 
 	unsettle_expiring(core, b);
 	bool succeeded = status == KV_OK && b->settled == b->key_count;
-	bool keeps_part = status == KV_OK && !validates(txn);
-	for (uint32_t i = 0; !succeeded && !keeps_part && i < txn->steps.key_count; i++) {
-		if (is_read(txn, &txn->steps.keys[i]))
-			unsettle(core, b, i);
-	}
+	for (uint32_t i = 0; status != KV_OK && i < txn->steps.key_count; i++)
+		unsettle(core, b, i);
 	if (status == KV_CONFLICT && insist(core, b))
 		return;
 
@@ -614,11 +597,11 @@ static void on_copies(struct node_core *core, struct core_call *call, const stru
 /* ---- the start ---- */
 
 /* While batch reads keep failing, as with large values, few are tried. */
-bool batch_read_is_promising(struct node_core *core, const struct txn *txn)
+bool batch_read_is_promising(struct node_core *core)
 {
 	if (BUGGIFY(core, batch_read_off))
 		return false;
-	return *failures_of(core, txn) < BATCH_READ_FAILURES_MAX ||
+	return core->txns->batch_failures < BATCH_READ_FAILURES_MAX ||
 	       rng_below(&core->rng, BATCH_READ_RETRY_ONE_IN) == 0;
 }
 
@@ -630,19 +613,19 @@ static void begin(struct node_core *core, struct batch_read *b)
 
 	b->epoch = core_epoch(core);
 	b->again = false;
-	b->allows_gaps = !validates(txn) && (b->insists == 0 || b->pauses == INSISTS_PAUSES);
+	b->allows_gaps = b->insists == 0 || b->pauses == INSISTS_PAUSES;
 	b->pending = b->key_count = 0;
 	memset(b->keys, 0, steps->key_count * sizeof b->keys[0]);
 
 	for (uint32_t i = 0; i < steps->key_count; i++) {
 		struct step_key *key = &steps->keys[i];
 		key->is_unsettled &= b->confirms;
-		b->key_count += is_read(txn, key) && !key->is_unsettled;
+		b->key_count += !key->is_unsettled;
 	}
 	b->settled = b->key_count;
 
 	for (uint32_t i = 0; i < steps->key_count; i++) {
-		if (!is_read(txn, &steps->keys[i]) || steps->keys[i].is_unsettled || plan_key(core, b, (uint16_t)i))
+		if (steps->keys[i].is_unsettled || plan_key(core, b, (uint16_t)i))
 			continue;
 
 		if (!b->allows_gaps) {
@@ -653,7 +636,7 @@ static void begin(struct node_core *core, struct batch_read *b)
 	}
 
 	/* A read of all replicas shows how fast the spared ones are. */
-	if (!validates(txn) && nearest_explores(core))
+	if (nearest_explores(core))
 		(void)!op_repair(core, steps->keys[0].bucket, blob_slice(steps->keys[0].key), /* done= */ NULL,
 				 /* owner= */ NULL);
 	begin_round(core, b);
@@ -682,7 +665,7 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 	if (checked >= INSISTS_KEYS_MIN || BUGGIFY(core, batch_read_insists))
 		b->insists = checked;
 
-	b->only_checks = validates(txn) || checked == txn->steps.key_count;
+	b->only_checks = checked == txn->steps.key_count;
 	b->load_ms = load_ms_of(core, b);
 
 	/* A checked key is read from the disks of all its sources. */
@@ -693,7 +676,6 @@ void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *do
 
 void batch_read_confirm(struct node_core *core, struct txn *txn, batch_read_fn *done)
 {
-	KV_ASSERT(!validates(txn));
 	struct batch_read *b = batch_read_new(txn, done);
 
 	b->confirms = true;

@@ -11,9 +11,6 @@
  *
  * Nothing is repaired. Whatever is unusual leaves a key *unsettled*, for a strong read. For any other key, one round in which its copies
  * agree is as good as a strong read, which would have found nothing to write back.
- *
- * A commit's validation has no use for a part of its keys, so it fails as a whole. Locks and strong reads cost far more than a few pauses
- * if many keys are only checked, so such a read starts again when it has met a write in flight.
  */
 #ifndef KV_REPLICATION_TXN_BATCH_READ_H
 #define KV_REPLICATION_TXN_BATCH_READ_H
@@ -23,11 +20,11 @@
 /** SUCCEEDED: no key that was asked for is unsettled. */
 typedef void batch_read_fn(struct node_core *core, struct txn *txn, bool succeeded);
 
-/** False if a batch read for TXN should not be tried now. */
-bool batch_read_is_promising(struct node_core *core, const struct txn *txn);
+/** False if a batch read should not be tried now. */
+bool batch_read_is_promising(struct node_core *core);
 
 /**
- * Reads all keys of TXN, or if it commits, those that are unlocked. They hold what was found, or nothing if they are unsettled. Only if it
+ * Reads all keys of TXN. They hold what was found, or nothing if they are unsettled. Only if it
  * succeeds is that of one instant. DONE is called once, perhaps within this call, unless batch_read_free comes first.
  */
 void batch_read_start(struct node_core *core, struct txn *txn, batch_read_fn *done);

@@ -68,7 +68,7 @@ static void window_advance(struct node_core *core, struct txn_window *window)
 	       (link = ilist_pop_front(&window->waiting))) {
 		struct txn_call *call = container_of(link, struct txn_call, window_link);
 		call->window_bytes = call->key->size + blob_slice(call->command).size;
-		call->window_bytes += call->stored_size / (TXN_LOCKED_SIZE / TXN_WINDOW_SIZE);
+		call->window_bytes += call->stored_size / (TXN_FOUND_MAX / TXN_WINDOW_SIZE);
 		window->count++;
 		window->bytes += call->window_bytes;
 		call->deadline_us += call->lenient ? core->now.mono_us - call->started_us : 0;
@@ -129,12 +129,17 @@ static bool is_contended(const struct node_core *core, const struct txn_call *ca
 	return txn_key_is_contended(core, call->bucket, blob_slice(call->key));
 }
 
-/** From now on the preferred coordinator is asked, and may keep a lock waiting for long. */
-static void note_contention(struct node_core *core, struct txn_call *call)
+void txn_key_note_contention(struct node_core *core, uint32_t bucket, struct slice key)
 {
 	if (!core->txns->contended_us)
 		core->txns->contended_us = xcalloc(TXN_CONTENDED_KEYS, sizeof *core->txns->contended_us);
-	*contended_us(core, call->bucket, blob_slice(call->key)) = core->now.mono_us + TXN_CONTENDED_US;
+	*contended_us(core, bucket, key) = core->now.mono_us + TXN_CONTENDED_US;
+}
+
+/** From now on the preferred coordinator is asked, and may keep a lock waiting for long. */
+static void note_contention(struct node_core *core, struct txn_call *call)
+{
+	txn_key_note_contention(core, call->bucket, blob_slice(call->key));
 	call->nearby = false;
 }
 
@@ -226,7 +231,7 @@ static void start(struct node_core *core, struct txn_call *call, uint32_t bucket
 	call->bucket = bucket;
 	call->plain = plain;
 	aim(core, call, key, cmd ? rewrite_encode(cmd) : NULL);
-	call->anywhere = !cmd || rewrite_is_on_record(cmd) || cmd->kind == REWRITE_DELETE;
+	call->anywhere = !cmd || rewrite_is_on_record(cmd) || cmd->kind >= REWRITE_DELETE;
 	call->queues = cmd && cmd->kind == REWRITE_LOCK;
 	call->nearby = !call->anywhere && !is_contended(core, call);
 	call->started_us = core->now.mono_us;

@@ -114,6 +114,7 @@ void txn_call_cancel(struct node_core *core, struct txn_call *call);
 
 /** True if a command of this core has lately met a rival on KEY. */
 bool txn_key_is_contended(const struct node_core *core, uint32_t bucket, struct slice key);
+void txn_key_note_contention(struct node_core *core, uint32_t bucket, struct slice key);
 
 static inline bool txn_call_awaits_window(const struct txn_call *call)
 {

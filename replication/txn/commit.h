@@ -9,10 +9,9 @@
  *
  * If the steps lack pages of a large collection, these are loaded under the locks, where no flush can replace them, and the steps run again.
  *
- * Locks cost two ballots a key. So a transaction with request_validates that writes some keys and only checks others locks the former, and then
- * validates the latter by a batch read (batch_read.h), as FaRM and Silo do. It takes effect at the instant of that read, if it is decided.
- * Its locks say so (INTENT_EARLY), and strong reads wait for that decision (locked_read.h). If the batch read fails, the attempt locks those keys too.
- * A snapshot that has met changing keys does the same: it locks those, and validates the quiet ones.
+ * The locks are journalled (locks/locks.h), or intents until the cluster is finalized (intent_locks.h). The record is the one that the
+ * client has named, or a private one (private_record.h). The first may have other replicas than the keys, so nothing is proposed to it
+ * before a quorum of them has responded.
  *
  * Two kinds of records leave the decision to that one (model/txn_record.h), and it is proposed only when all of them are linked:
  *

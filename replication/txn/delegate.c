@@ -4,6 +4,7 @@
 #include "replication/op/paxos/fairness.h"
 #include "replication/peers/nearest.h"
 #include "replication/txn/lock_queue.h"
+#include "replication/txn/private_record.h"
 
 /** NODE_NONE if no replica responds. */
 static node_id coordinator_of(const struct node_core *core, struct slice key)
@@ -69,6 +70,9 @@ static node_id choose(const struct node_core *core, const struct txn *txn, const
 	if (txn->from != NODE_NONE || txn->anonymous || r->t0 == 0 || r->txn.count > TXN_DELEGATED_STEPS_MAX ||
 	    txn->size > TXN_DELEGATED_SIZE_MAX)
 		return NODE_NONE;
+	/* Only this node knows where to ask for the outcome of its last try. */
+	if (txn->is_private && txn->retry)
+		return NODE_NONE;
 	const struct txn_step *first = &r->txn.steps[0];
 	/* A stalled node cannot issue versions, so any healthy replica is better, for a retry too. */
 	if (core->disk.state.stalled) {
@@ -96,7 +100,14 @@ bool txn_delegate(struct node_core *core, struct txn *txn, const struct msg *m)
 		return false;
 	COVER(txn_delegated);
 	struct msg *sent = core_msg(core, OP_TXN, 0, /* reply= */ false);
+	if (txn->is_private) {
+		txn->is_private = false;
+		txn->name.rid = private_record_new(core, &txn->steps);
+		txn->doubt = (struct msg_doubt){.record = txn->name.rid};
+	}
 	sent->request = m->request;
+	sent->request.rid = txn->name.rid;
+	sent->request.local = (struct msg_local){0};
 	sent->request.forwarded = true;
 	sent->request.deadline_ms = (uint32_t)((left_us - distance_us(core, node)) / USEC_PER_MSEC);
 	core->stats.ops_forwarded++;

@@ -5,6 +5,7 @@
 #include "replication/core/room.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/turn.h"
+#include "replication/replica/lock_table.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/deleter.h"
 #include "replication/txn/probe.h"
@@ -190,24 +191,10 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	queue->wounded = false;
 }
 
-static bool holder_is_overdue(const struct node_core *core, const struct lock_queue *queue)
-{
-	node_id node = attempt_node(queue->holder.attempt);
-	enum peer_standing standing = node == NODE_NONE ? STANDING_PROMPT : standing_of(core, node);
-	if (standing >= STANDING_HUNG)
-		return true;
-
-	/* Its own work may be what holds its node up, and it must get through in the end. So only a first attempt is given up earlier. */
-	if ((queue->tries & ~(INTENT_STAYS_ABSENT | INTENT_EARLY)) != 0)
-		return false;
-
-	usec_t usual_us = STALL_MIN_US + core->op_count * STALL_PER_OPERATION_US + 2 * txns_lock_us(core);
-	return standing >= STANDING_SLOW && core->now.mono_us >= queue->since_us + usual_us;
-}
-
 static bool end_if_overdue(struct node_core *core, struct lock_queue *queue)
 {
-	if (queue->ending || !holder_is_overdue(core, queue))
+	bool is_first = (queue->tries & ~(INTENT_STAYS_ABSENT | INTENT_EARLY)) == 0;
+	if (queue->ending || !attempt_is_overdue(core, queue->holder.attempt, is_first, queue->since_us))
 		return false;
 	call_cancel(core, &queue->probe);
 	end_lock(core, queue);
@@ -303,6 +290,10 @@ bool lock_queue_has_lock(const struct node_core *core)
 
 bool lock_queue_is_foreign_upkeep(const struct node_core *core, uint32_t bucket, struct slice key)
 {
+	const struct lock_holder *holder = lock_table_holder(core, bucket, key);
+	if (holder)
+		return holder->is_upkeep && attempt_node(holder->name.attempt) != core->self;
+
 	const struct lock_queue *queue = find(core, bucket, key);
 	return queue && (queue->tries & INTENT_UPKEEP) && attempt_node(queue->holder.attempt) != core->self;
 }
@@ -443,6 +434,10 @@ static bool spares_unlock(struct node_core *core, const struct lock_queue *queue
 
 bool lock_queue_wait_if_known(struct node_core *core, struct op *op)
 {
+	/* It waits for a journalled lock by its ballots. */
+	if (lock_table_holder(core, op->bucket, blob_slice(op->key)) && lock_queue_turns_away(core, op))
+		return true;
+
 	struct lock_queue *queue = find(core, op->bucket, blob_slice(op->key));
 	if (!queue || core->now.mono_us >= unasked_wait_end_us(op))
 		return false;

@@ -30,7 +30,7 @@ static bool has_forgotten(const struct node_core *core, const struct txn_record 
 			  const struct txn_name *holder)
 {
 	if (record->state == TXN_ABSENT)
-		return txn_end_ms(holder->t0) <= hlc_ms(core_clock(core)) + 2 * (uint64_t)MAX_DRIFT_MS;
+		return txn_may_have_ended(core, holder);
 	return record->state == TXN_FINISHED && txn_record_names(record, holder);
 }
 

@@ -10,13 +10,15 @@ replication_sources += files(
   'delegate.c',
   'deleter.c',
   'group.c',
-  'lock_plan.c',
+  'intent_locks.c',
+  'lock_order.c',
   'lock_queue.c',
   'lock_recovery.c',
   'locked_read.c',
   'page_load.c',
   'parts.c',
   'pause.c',
+  'private_record.c',
   'probe.c',
   'read_apart.c',
   'record_lookup.c',
@@ -31,3 +33,4 @@ replication_sources += files(
   'txn_invariants.c',
   'txns.c',
 )
+subdir('locks')

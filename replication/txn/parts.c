@@ -2,6 +2,7 @@
 #include "replication/txn/parts.h"
 
 #include "replication/model/value_delta.h"
+#include "replication/txn/private_record.h"
 #include "replication/txn/txns.h"
 
 struct txn_parts parts_split(struct node_core *core, struct steps *steps)
@@ -10,12 +11,6 @@ struct txn_parts parts_split(struct node_core *core, struct steps *steps)
 	uint32_t part = 0, keys = 0;
 	size_t size = 0;
 	for (struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		/* It adds nothing to a record, and needs a part only in case it is locked after all. */
-		if (k->is_unlocked) {
-			k->part = part;
-			continue;
-		}
-
 		if (keys == keys_max || (keys > 0 && size + k->size > TXN_RECORD_SIZE)) {
 			part++;
 			keys = 0;
@@ -25,7 +20,7 @@ struct txn_parts parts_split(struct node_core *core, struct steps *steps)
 		keys++;
 		size += k->size;
 	}
-	return part > 0 ? (struct txn_parts){.id = rng_next(&core->rng) | 1, .count = part + 1}
+	return part > 0 ? (struct txn_parts){.id = private_parts_id(core, steps), .count = part + 1}
 			: (struct txn_parts){0};
 }
 
@@ -34,7 +29,7 @@ void parts_append_writes(struct buf *out, const struct steps *steps, uint32_t *a
 	KV_ASSERT(*at < steps->key_count);
 	for (uint32_t part = steps->keys[*at].part; *at < steps->key_count && steps->keys[*at].part == part;
 	     ++*at) {
-		if (!steps->keys[*at].now.written)
+		if (!step_key_is_stored(&steps->keys[*at]))
 			continue;
 		struct txn_write write = step_key_write(&steps->keys[*at]);
 		CLEANUP(buf_release) struct buf delta = BUF_INIT;

@@ -2,9 +2,12 @@
 #include "replication/txn/pause.h"
 
 #include "base/mutant.h"
+#include "replication/replica/lock_table.h"
+#include "replication/replica/partition.h"
 #include "replication/txn/commit_queue.h"
 #include "replication/txn/deleter.h"
 #include "replication/txn/lock_queue.h"
+#include "replication/txn/locks/fate.h"
 
 static void resume(struct node_core *core, struct txn *txn)
 {
@@ -31,6 +34,9 @@ void pause_set(struct node_core *core, usec_t time_us)
 {
 	struct txn_pause *pause = &core->txns->pause;
 	pause->active |= time_us > 0;
+	if (time_us > 0)
+		fate_hurry_all(core);
+
 	if (time_us > 0 && MUTANT(markstuck))
 		return;
 	timer_set(core, &pause->end, core->now.mono_us + time_us, on_end);
@@ -55,8 +61,9 @@ void pause_report(const struct node_core *core, struct msg_mark *ret)
 	bool searched =
 		core->config.shard + all->search.passed * core->config.shard_count >= core->map->desc.partitions;
 	ret->committing = !ilist_is_empty(&all->commits);
-	ret->releasing = !ilist_is_empty(&all->releases);
-	ret->locked = !searched || lock_queue_has_lock(core) || deleter_is_pending(core);
+	ret->releasing = !ilist_is_empty(&all->releases) || fate_is_ending_any(core);
+	ret->locked = !searched || !partitions_are_loaded(core) || lock_table_has_holder(core) ||
+		      lock_queue_has_lock(core) || deleter_is_pending(core);
 	ret->locks = core_span(core, all->pause.locks_stored);
 }
 

@@ -5,7 +5,7 @@
  *
  * The pause only makes an archive mark likely to succeed. It ends by itself, and a transaction waits at most once, for at most half the time
  * that it has left. Safety rests on two facts: a transaction is decided only while a quorum stores the lock of each key that it
- * writes, and a replica has a lock wait queue (lock_queue.h) for each lock that it stores, until it or a quorum has stored the end of that lock.
+ * writes, and a replica knows each of its locks until it or a quorum has stored the write (locks/locks.h, lock_queue.h).
  */
 #ifndef KV_REPLICATION_TXN_PAUSE_H
 #define KV_REPLICATION_TXN_PAUSE_H

@@ -12,6 +12,21 @@ node_id attempt_node(struct version attempt)
 	return node < NODES_MAX ? (node_id)node : NODE_NONE;
 }
 
+bool attempt_is_overdue(const struct node_core *core, struct version attempt, bool is_first, usec_t since_us)
+{
+	node_id node = attempt_node(attempt);
+	enum peer_standing standing = node == NODE_NONE ? STANDING_PROMPT : standing_of(core, node);
+	if (standing >= STANDING_HUNG)
+		return true;
+
+	/* Its own work may be what holds its node up, and it must get through in the end. So only a first attempt is given up earlier. */
+	if (!is_first)
+		return false;
+
+	usec_t usual_us = STALL_MIN_US + core->op_count * STALL_PER_OPERATION_US + 2 * txns_lock_us(core);
+	return standing >= STANDING_SLOW && core->now.mono_us >= since_us + usual_us;
+}
+
 bool attempt_fresh(struct node_core *core, struct version *ret)
 {
 	if (!core_fresh_version(core, ret))

@@ -28,6 +28,9 @@ struct probe_target {
 /** The node whose core made the version ATTEMPT; NODE_NONE if none can have. */
 node_id attempt_node(struct version attempt);
 
+/** True if the waiters of ATTEMPT, who have waited since SINCE_US, should not ask its coordinator. IS_FIRST: its transaction has made no other. */
+bool attempt_is_overdue(const struct node_core *core, struct version attempt, bool is_first, usec_t since_us);
+
 /** A fresh version for an attempt of this core. False as core_fresh_version. */
 MUST_USE bool attempt_fresh(struct node_core *core, struct version *ret);
 

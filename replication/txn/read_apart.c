@@ -47,7 +47,7 @@ void read_apart_start(struct node_core *core, struct txn *txn)
 	KV_ASSERT(txn->is_apart);
 	KV_ASSERT(!txn->writes);
 
-	if (batch_read_is_promising(core, txn)) {
+	if (batch_read_is_promising(core)) {
 		batch_read_start(core, txn, answer);
 		return;
 	}

@@ -2,7 +2,8 @@
 #include "replication/txn/release.h"
 
 #include "base/mutant.h"
-#include "replication/txn/parts.h"
+#include "replication/txn/locks/apply.h"
+#include "replication/txn/private_record.h"
 #include "replication/txn/probe.h"
 
 /** A record, or a key. A record is finished by its own call once all that depend on it have succeeded. */
@@ -19,6 +20,8 @@ struct txn_release {
 	struct ilink link;
 	struct txn_name name;
 	struct txn_parts parts;
+	bool won;
+	struct reused_record *reused; /* which is not finished; or NULL */
 	struct probe_target probe_target;
 	struct txn_window own_window, *window;
 	uint32_t count;
@@ -56,7 +59,6 @@ static struct release_item *add_item(struct txn_release *release, struct release
 static struct txn_release *release_new(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
 				       uint32_t key_count, bool helps)
 {
-	KV_ASSERT(parts.count + key_count > 0);
 	struct txn_release *release =
 		xmalloc(sizeof *release + (1 + parts.count + key_count) * sizeof release->items[0]);
 	*release = (struct txn_release){.name = *name, .parts = parts};
@@ -116,33 +118,81 @@ void release_call(struct node_core *core, struct txn_call *call, struct rewrite 
 	txn_call_key(core, call, bucket, key, &cmd, release_deadline_us(core), done);
 }
 
-void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
-		     const struct steps *steps, struct txn_parts parts, bool won)
+static void on_applied(struct node_core *core, void *owner, bool is_stored)
 {
-	struct txn_release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
-	probe_target_set(core, &release->probe_target, name->attempt, /* yield= */ NULL);
-	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		if (k->is_unlocked || k->has_declined)
-			continue;
-		struct release_item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
-		bool writes = won && k->now.written;
-		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};
-		record->finishes |= writes || (won && parts.count > 0); /* a part is linked even without writes */
-		release->items[0].finishes |= writes;
-		struct txn_call *call = &add_item(release, record)->call;
-		call->stored_size = k->large_size;
-		release_call(core, call, (struct rewrite){.name = parts_holder(parts, name, k), .dead = dead},
-			     k->bucket, k->key, writes ? &write : NULL, on_unlocked);
-	}
+	struct txn_release *release = owner;
+	uint32_t first = 1 + release->parts.count, end = release->count;
 
-	/* No response will come for a record whose keys have all declined their locks. */
+	if (release->reused && is_stored)
+		reused_record_return(core, release->reused);
+	else if (release->reused)
+		reused_record_drop(core, release->reused);
+
+	/* The last one may free the release. */
+	for (uint32_t i = first; i < end; i++)
+		item_done(core, &release->items[i], is_stored);
+}
+
+void release_committed(struct node_core *core, const struct lock_order *order, const struct acquire *acquire,
+		       struct slice writes, struct reused_record *reused)
+{
+	const struct txn_parts parts = order->parts;
+	struct txn_release *release =
+		release_open(core, &order->name, parts, MAX(parts.count, 1u), /* won= */ true);
+	KV_ASSERT(!reused || parts.count == 0);
+
+	/* One item stands for all keys of a record. A part is linked even without writes. */
+	release->reused = reused;
+	release->items[0].finishes = writes.size > 0 && !reused;
 	for (uint32_t i = 0; i < parts.count; i++) {
-		KV_ASSERT(release->items[1 + i].pending > 0 || !won);
+		release->items[1 + i].finishes = true;
+		add_item(release, &release->items[1 + i]);
+	}
+	if (parts.count == 0)
+		add_item(release, &release->items[0]);
+
+	lock_apply_start(core, order, acquire, writes, on_applied, release);
+}
+
+struct txn_release *release_open(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
+				 uint32_t key_count, bool won)
+{
+	struct txn_release *release = release_new(core, name, parts, key_count, /* helps= */ false);
+
+	release->won = won;
+	probe_target_set(core, &release->probe_target, name->attempt, /* yield= */ NULL);
+	return release;
+}
+
+void release_unlock(struct node_core *core, struct txn_release *release, struct rewrite cmd,
+		    const struct step_key *key, const struct txn_write *write, uint32_t stored_size)
+{
+	bool has_parts = release->parts.count > 0;
+	struct release_item *record = &release->items[has_parts ? 1 + key->part : 0];
+	struct txn_call *call = &add_item(release, record)->call;
+
+	record->finishes |= write || (release->won && has_parts); /* a part is linked even without writes */
+	release->items[0].finishes |= write != NULL;
+	call->stored_size = stored_size;
+	release_call(core, call, cmd, key->bucket, key->key, write, on_unlocked);
+}
+
+void release_close(struct node_core *core, struct txn_release *release)
+{
+	/* No response will come for a record whose keys have all declined their locks. */
+	for (uint32_t i = 0; i < release->parts.count; i++) {
+		KV_ASSERT(release->items[1 + i].pending > 0 || !release->won);
 		if (release->items[1 + i].pending == 0)
 			release->items[0].pending--;
 	}
 	if (release->items[0].pending == 0)
 		release_free(core, release);
+}
+
+static void on_read(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	bool succeeded = txn_call_succeeded(result) || release_succeeded(result);
+	item_done(core, container_of(call, struct release_item, call), succeeded);
 }
 
 static bool is_released(const struct node_core *core, const struct txn_name *name)
@@ -171,9 +221,16 @@ void release_record(struct node_core *core, const struct txn_record *record)
 		txn_call_record(core, &release->items[1 + i].call, &open, release_deadline_us(core), on_record);
 	}
 	for (struct reader in = reader_of(record->writes); txn_write_take(&in, &write);) {
+		struct txn_call *call = &add_item(release, &release->items[0])->call;
+		if (txn_write_is_journalled(&write)) {
+			txn_call_plain(core, call, CALL_CHECK, write.bucket, write.key, release_deadline_us(core),
+				       on_read);
+			continue;
+		}
+
 		struct blob *key = blob_new(write.key);
-		release_call(core, &add_item(release, &release->items[0])->call,
-			     (struct rewrite){.name = record->name}, write.bucket, key, &write, on_unlocked);
+		release_call(core, call, (struct rewrite){.name = record->name}, write.bucket, key, &write,
+			     on_unlocked);
 		blob_unref(key);
 	}
 }

@@ -11,11 +11,29 @@
 #include "replication/txn/call.h"
 #include "replication/txn/steps.h"
 
-/** Releases the keys of STEPS, which the attempt NAME of this core has locked. WON: it is the decision. DEAD is as in struct rewrite. */
-void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
-		     const struct steps *steps, struct txn_parts parts, bool won);
+struct acquire;
+struct lock_order;
+struct reused_record;
+struct txn_release;
 
-/** Releases the keys that RECORD, which is TXN_DECIDED, writes. If it has parts, it resolves those, which then do the same. */
+/**
+ * Applies the attempt of ORDER, which is the decision and has the journalled locks of ACQUIRE. WRITES is as in lock_apply_start. It takes
+ * over its record if that is REUSED, which may be NULL.
+ */
+void release_committed(struct node_core *core, const struct lock_order *order, const struct acquire *acquire,
+		       struct slice writes, struct reused_record *reused);
+
+/** For the intents of the attempt NAME of this core: up to KEY_COUNT of release_unlock, and then release_close. WON: it is the decision. */
+struct txn_release *release_open(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
+				 uint32_t key_count, bool won);
+void release_unlock(struct node_core *core, struct txn_release *release, struct rewrite cmd,
+		    const struct step_key *key, const struct txn_write *write, uint32_t stored_size);
+void release_close(struct node_core *core, struct txn_release *release);
+
+/**
+ * Releases the keys that RECORD, which is TXN_DECIDED, writes. If it has parts, it resolves those, which then do the same. A journalled
+ * write needs only a strong read: its replicas then store it by themselves, and the read leaves it on a quorum.
+ */
 void release_record(struct node_core *core, const struct txn_record *record);
 
 /** Has CALL unlock one key. WRITE is what the attempt has committed to it, or NULL. */

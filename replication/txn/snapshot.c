@@ -141,16 +141,13 @@ static bool reads_on(const struct txn *txn)
 	if (s->rounds == 1 || txn->unconfirmed)
 		return true;
 
-	/* Locks cost two writes for each changing key, and for all keys if the others cannot be validated. */
+	/* Locks cost an fsync, and keep the writers of all keys waiting. */
 	return s->rounds < CHEAP_ROUNDS_MAX && 2 * s->strong_count <= txn->steps.key_count;
 }
 
 static void turn_to_locks(struct node_core *core, struct txn *txn)
 {
 	COVER(txn_reads_lock);
-	for (uint32_t i = 0; i < txn->steps.key_count; i++)
-		txn->steps.keys[i].is_quiet = !txn->snapshot->reads[i].is_strong;
-
 	snapshot_free(core, txn);
 	steps_forget(core, &txn->steps);
 	commit_queue_enter(core, txn);
@@ -296,7 +293,7 @@ void snapshot_start(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->writes && !txn->snapshot && txn->steps.key_count > 0);
 
-	if (txn->steps.key_count > 1 && batch_read_is_promising(core, txn)) {
+	if (txn->steps.key_count > 1 && batch_read_is_promising(core)) {
 		batch_read_start(core, txn, on_batch_read);
 		return;
 	}

@@ -194,6 +194,7 @@ void steps_forget(struct node_core *core, struct steps *steps)
 		blob_unref(steps->keys[i].now.value);
 		blob_unref(TAKE_PTR(steps->keys[i].base));
 		steps->keys[i].now = (struct key_value){0};
+		steps->keys[i].lock = (struct step_lock){0};
 	}
 	core->txns->bytes -= steps->found_size;
 	steps->found_size = 0;
@@ -626,15 +627,26 @@ uint64_t steps_digest(const struct steps *steps, uint64_t salt)
 
 struct txn_write step_key_write(const struct step_key *key)
 {
-	KV_ASSERT(key->now.written);
-	KV_ASSERT(!key->now.exists || !key->gets_no_value);
-	return (struct txn_write){.bucket = key->bucket,
-				  .key = blob_slice(key->key),
-				  .version = key->now.version,
-				  .tombstone = !key->now.exists,
-				  .manner = key->now.manner,
-				  .type = key->now.type,
-				  .expires_ms = key->now.expires_ms,
-				  .fence = key->now.fence,
-				  .value = blob_slice(key->now.value)};
+	KV_ASSERT(step_key_is_stored(key));
+	const struct key_value *v = &key->now;
+	struct txn_write write = {
+		.bucket = key->bucket, .key = blob_slice(key->key), .version = key->lock.expiry, .tombstone = true};
+
+	if (v->written) {
+		KV_ASSERT(!v->exists || !key->gets_no_value);
+		write.version = v->version;
+		write.tombstone = !v->exists;
+		write.manner = v->manner;
+		write.type = v->type;
+		write.expires_ms = v->expires_ms;
+		write.fence = v->fence;
+		write.value = blob_slice(v->value);
+	}
+
+	if (!version_is_none(key->lock.ballot)) {
+		write.stored = version_max(key->lock.ballot, write.version);
+		write.base = key->lock.base;
+		write.is_first = key->lock.is_first;
+	}
+	return write;
 }

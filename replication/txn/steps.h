@@ -28,21 +28,27 @@ struct key_value {
 /** The manner of the writes of V, once one in manner NEXT has followed them. */
 uint8_t key_value_manner(const struct key_value *v, unsigned next);
 
+/** What a write needs of a key's journalled lock (locks/acquire.h). Zeroed under an intent. */
+struct step_lock {
+	struct version ballot; /* the write's record has at least this version */
+	struct version base;   /* as in struct txn_write */
+	bool is_first;
+	struct version
+		expiry; /* the origin of the tombstone that an expired value gets unless the key is written; or none */
+};
+
 struct step_key {
 	uint32_t bucket;
 	struct blob *key;
 	uint64_t hash; /* of both */
 	bool wants_value;
-	bool gets_no_value;  /* its steps only check, read or delete it */
-	bool is_checked;     /* it has only the checks of steps_spare_values */
-	bool is_quiet;       /* it has stayed as it was while other keys of a snapshot kept changing (snapshot.h) */
-	bool is_unlocked;    /* it is one of those two, and its commit validates it instead (commit.h) */
-	bool is_unsettled;   /* a batch read leaves it to a strong read (batch_read.h) */
-	bool has_declined;   /* its lock in this attempt, and has not been asked again (lock_plan.h) */
-	uint32_t large_size; /* of its value when it did; 0: it never has */
-	uint32_t size;       /* bytes of its steps */
-	uint32_t part;       /* parts.h */
+	bool gets_no_value; /* its steps only check, read or delete it */
+	bool is_checked;    /* it has only the checks of steps_spare_values */
+	bool is_unsettled;  /* a batch read leaves it to a strong read (batch_read.h) */
+	uint32_t size;      /* bytes of its steps */
+	uint32_t part;      /* parts.h */
 	struct key_value now;
+	struct step_lock lock;
 	struct blob
 		*base; /* owned: the value under its lock, if the record may store a delta against it; or NULL */
 	/* Only within a run: commands in a row change a root without encoding it. */
@@ -137,7 +143,12 @@ bool steps_take_results(const struct steps *steps);
 /** Tells requests apart. A client that does not know SALT cannot aim for a collision. */
 uint64_t steps_digest(const struct steps *steps, uint64_t salt);
 
-/** What becomes of KEY, which is written. Points into it. */
+static inline bool step_key_is_stored(const struct step_key *key)
+{
+	return key->now.written || !version_is_none(key->lock.expiry);
+}
+
+/** What becomes of KEY, which is stored. Points into it. */
 struct txn_write step_key_write(const struct step_key *key);
 
 #endif

@@ -8,10 +8,10 @@
 #include "replication/model/page_limits.h"
 #include "replication/op/op.h"
 #include "replication/op/paxos/turn.h"
-#include "replication/peers/isolation.h"
 #include "replication/peers/reply_clock.h"
 #include "replication/txn/commit_queue.h"
 #include "replication/txn/delegate.h"
+#include "replication/txn/private_record.h"
 #include "replication/txn/read_apart.h"
 #include "replication/txn/snapshot.h"
 
@@ -117,6 +117,7 @@ void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status,
 	m->result.try_other = status == KV_UNAVAILABLE;
 	m->result.value_size = status == KV_OVERLOADED ? txn->lacked_size : 0;
 	m->result.in_doubt = txn->writes && (txn->retry || status == KV_IN_DOUBT);
+	m->result.local.doubt = txn->doubt;
 	m->result.busy = op_was_only_delayed(core, status, txn->started_us, txn->deadline_us, /* row= */ NULL);
 	core->stats.txn_given_up += !txn->done;
 	finish(core, txn, m);
@@ -171,7 +172,7 @@ void txn_append_response(struct node_core *core, const struct txn *txn, struct b
 	if (!keeps_results(txn))
 		kept = (struct response){
 			.status = kept.status, .lost = true, .failed = kept.failed, .message = kept.message};
-	if (txn->opcode == OP_TXN && !txn->done) {
+	if (txn->opcode == OP_TXN && txn_has_own_record(txn)) {
 		kept.salt = rng_next(&core->rng) | 1;
 		kept.digest = steps_digest(&txn->steps, kept.salt);
 	}
@@ -190,6 +191,39 @@ static void on_opened(struct node_core *core, struct txn_call *call, const struc
 		txn->dead = record.name.attempt;
 		commit_queue_enter(core, txn);
 	}
+}
+
+static void on_doubt_resolved(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct txn *txn = container_of(call, struct txn, record);
+	const struct txn_name attempt = {.rid = txn->doubt.record, .attempt = txn->doubt.attempt};
+	struct txn_record record = txn_record_decode(result->value);
+
+	if (!txn_call_succeeded(result)) {
+		txn_give_up(core, txn, result->status, result->message);
+	} else if (result->status == KV_NOT_FOUND || txn_may_have_ended(core, &txn->name)) {
+		txn_end_too_old(core, txn);
+	} else if (txn_record_names(&record, &attempt) &&
+		   txn_member_find(record.response, txn->name.rid, &record.response)) {
+		txn_answer_as_decided(core, txn, &record);
+	} else {
+		COVER(txn_doubt_aborted);
+		txn->retry = false;
+		commit_queue_enter(core, txn);
+	}
+}
+
+/** The record was not reused after the doubt, so a later attempt in it means that this one has not committed. */
+static void resolve_doubt(struct node_core *core, struct txn *txn)
+{
+	const struct rewrite abort = {
+		.kind = REWRITE_ABORT,
+		.name = {.rid = txn->doubt.record, .t0 = txn->doubt.attempt.hlc, .attempt = txn->doubt.attempt}};
+
+	if (request_id_is_none(txn->doubt.record))
+		txn_end_too_old(core, txn);
+	else
+		txn_call_record(core, &txn->record, &abort, txn->deadline_us, on_doubt_resolved);
 }
 
 static void on_cancelled(struct node_core *core, struct txn_call *call, const struct msg_result *result)
@@ -225,16 +259,13 @@ static void cancel(struct node_core *core, struct txn *txn)
 
 /* ---- the start ---- */
 
-struct request_id txn_private_id(struct node_core *core)
+/** The port's retry names the record that its last try in doubt has used. */
+static void take_private_wish(struct txn *txn, const struct msg_request *r)
 {
-	uint64_t coordinator =
-		hash_u64(core->config.boot_nonce ^ hash_u64(core->self * SHARDS_MAX + core->config.shard));
-	for (uint32_t draws = 1;; draws++) {
-		const struct request_id plain = {.client = coordinator | 1, .seq = core_next_id(core)};
-		const struct request_id rid = request_id_make(plain, OWNER_NODE, REQUEST_STRONG);
-		if (draws == ISOLATION_DRAWS_MAX || !isolation_bars_transaction(core, rid))
-			return rid;
-	}
+	txn->doubt = r->local.doubt;
+	txn->is_private = request_id_is_none(txn->doubt.record) || !version_is_none(txn->doubt.attempt);
+	if (!txn->is_private)
+		txn->name.rid = txn->doubt.record;
 }
 
 static struct txn *txn_new(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
@@ -252,8 +283,10 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	/* Each try of a read stands for itself. */
 	txn->anonymous = m->opcode == OP_TXN && (!txn->writes || request_id_is_none(r->rid));
 	txn->retry = !txn->anonymous && request_is_retry(r);
-	txn->name = (struct txn_name){.rid = txn->anonymous ? txn_private_id(core) : r->rid,
+	txn->name = (struct txn_name){.rid = txn->anonymous ? private_id_new(core) : r->rid,
 				      .t0 = r->t0 ? r->t0 : core_clock(core)};
+	if ((r->local.wishes & WISH_PRIVATE) && !txn->anonymous)
+		take_private_wish(txn, r);
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
 	if (request_validates(m))
@@ -290,6 +323,8 @@ void txn_run(struct node_core *core, struct txn *txn)
 	chain_enter(core, &txn->chain);
 	if (!chain_is_due(&txn->chain) && !chain_predecessor(&txn->chain))
 		txn_give_up(core, txn, KV_CONFLICT, slice_str(CHAIN_BROKEN_TEXT));
+	else if (txn->retry && txn->is_private && !MUTANT(txntwice))
+		resolve_doubt(core, txn);
 	else if (txn->retry && !MUTANT(txntwice))
 		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
 	else if (!core->hooks.txn_held(core, txn))

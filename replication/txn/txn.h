@@ -44,6 +44,8 @@ struct txn {
 	bool writes;
 	bool retry;     /* another coordinator may have it too */
 	bool anonymous; /* its request ID was made here, so nobody can ask for it again */
+	bool is_private; /* WISH_PRIVATE: it has no record of its own, and its retry asks the one that `doubt` names */
+	struct msg_doubt doubt;
 	struct chain_member chain;
 	unsigned wishes; /* enum request_wish */
 	struct steps steps;
@@ -83,8 +85,8 @@ void txn_run(struct node_core *core, struct txn *txn);
 /** True if TXN may hold values of SIZE bytes in all. Otherwise it should give up with KV_OVERLOADED (core/room.h). */
 MUST_USE bool txn_has_room(struct node_core *core, struct txn *txn, size_t size);
 
-/** A request ID that belongs to this node. */
-struct request_id txn_private_id(struct node_core *core);
+/** True if its request ID names a record, which another node may ask for its outcome. */
+static inline bool txn_has_own_record(const struct txn *txn) { return !txn->anonymous && !txn->is_private; }
 
 /** Appends what a record keeps of TXN's response for retries. */
 void txn_append_response(struct node_core *core, const struct txn *txn, struct buf *out);

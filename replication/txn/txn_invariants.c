@@ -6,14 +6,14 @@
 static const char *broken_in_txn(const struct txn *txn)
 {
 	uint32_t places = ilink_is_linked(&txn->queue_link) + call_is_running(&txn->delegation) +
-			  (txn->snapshot || (txn->batch_read && !txn->commit)); /* else its commit validates */
+			  (txn->snapshot || txn->batch_read);
 	if (places > 1)
 		return "a transaction is queued, delegated or read without locks, but only one of these";
 	if (places == 0 && !txn->record.done && !iheap_contains(&txn->deadline.item))
 		return "a transaction waits for something that will end it";
 	if (txn->commit && txn->unconfirmed)
 		return "a transaction locks only in confirmed buckets";
-	if (txn->linking && (!txn->commit || txn->anonymous))
+	if (txn->linking && (!txn->commit || !txn_has_own_record(txn)))
 		return "only a member of a group that has a request ID links its record";
 	return NULL;
 }

@@ -41,11 +41,24 @@
 #define REPLY_BULKY_US    (60 * USEC_PER_SEC) /* after this time */
 #define REPLY_BULKY_MAX   (128u << 10)        /* records that wait for that on one core */
 
-/* Locks that are not worth their cost (replication/txn/lock_plan.h). */
-#define TXN_LOCKED_SIZE        TXN_FOUND_MAX /* of the values that an attempt locks unseen, or has in flight */
-#define TXN_DIVIDED_SIZE       (128u << 10)  /* storing so many bytes again costs as much as a request of its own */
-#define TXN_CHECKED_KEYS_MIN   3u            /* checked keys whose locks cost more than a round trip, */
-#define TXN_CHECKED_LARGE_SIZE (16u << 10)   /* as that of one such value does */
+/* Records that a node names by itself (replication/txn/private_record.h). */
+#define TXN_RECORD_IDLE_US USEC_PER_SEC /* in the pool; its replicas would finish it after TXN_ORPHAN_US */
+#define TXN_HOME_KEYS_MAX  16u          /* that are looked at for one that this node has */
+
+/* Journalled locks (replication/txn/locks/). */
+#define LOCK_HEDGE_US        (2 * USEC_PER_MSEC)   /* the nearest quorums have so much longer than usual, */
+#define LOCK_HEDGE_KEY_US    10u                   /* and so much more for each key */
+#define LOCK_CHECK_MAX_US    (50 * USEC_PER_MSEC)  /* between looks at the replicas that have not responded */
+#define LOCK_APPLY_KEY_US    200u                  /* that a replica has for each write, beyond its usual timeout */
+#define LOCK_PAUSE_US        (2 * USEC_PER_MSEC)   /* a key stays free for a ballot so long, */
+#define LOCK_PAUSE_TRIPS     3u                    /* and for so many round trips */
+#define LOCK_PAUSE_DOUBLINGS 5u                    /* of the first, while no ballot comes */
+#define LOCK_STUCK_US        (100 * USEC_PER_MSEC) /* after a failed abort, nobody waits for the lock */
+#define LOCK_LOADS_MIN       8u                    /* records that a core reads from its disk at a time, */
+#define LOCK_LOADS_MAX       128u                  /* and while they are small, */
+#define LOCK_LOAD_LARGE_SIZE (128u << 10)          /* which is below this */
+#define LOCK_JOURNAL_SIZE    (1u << 20)            /* at which a journal is closed */
+#define LOCK_JOURNAL_OPEN_US USEC_PER_SEC          /* or once a lock has been in it for so long */
 
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u

@@ -7,7 +7,9 @@
 #include "replication/txn/deleter.h"
 #include "replication/txn/lock_queue.h"
 #include "replication/txn/locked_read.h"
+#include "replication/txn/locks/locks.h"
 #include "replication/txn/pause.h"
+#include "replication/txn/private_record.h"
 #include "replication/txn/record_lookup.h"
 #include "replication/txn/release.h"
 #include "replication/txn/stored_reply.h"
@@ -25,6 +27,9 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->pause.waiting);
 	ilist_init(&core->txns->replies.transfers);
 	ilist_init(&core->txns->replies.bulky);
+	ilist_init(&core->txns->records.idle);
+	ilist_init(&core->txns->records.busy);
+	locks_init(core);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
 }
@@ -36,6 +41,8 @@ void txns_release(struct node_core *core)
 	pause_release(core);
 	txn_free_all(core);
 	release_free_all(core);
+	reused_record_free_all(core);
+	locks_release(core);
 	locked_read_free_all(core);
 	batch_serve_free_all(core);
 	deleter_free_all(core);

@@ -56,6 +56,20 @@ static enum kv_status add_list(struct backup_deletions *d, const struct backup_s
 	return KV_OK;
 }
 
+/** It does nothing unless ROW_KEY is that of a head. */
+static enum kv_status add_list_at(struct backup_deletions *d, const struct backup_source *sources, size_t count,
+				  struct slice row_key, struct error *err)
+{
+	struct keyspace_key key;
+	struct deletion_name name;
+	uint32_t number;
+
+	if (!keyspace_data_parse(row_key, &key) || !deletion_key_parse(key.bucket, key.key, &name, &number) ||
+	    number != DELETION_HEAD)
+		return KV_OK;
+	return add_list(d, sources, count, name, err);
+}
+
 /** Adds the lists whose heads are in one leaf. */
 static enum kv_status load_leaf(struct backup_deletions *d, const struct backup_source *sources, size_t count,
 				uint16_t partition, uint16_t leaf, struct error *err)
@@ -68,15 +82,16 @@ static enum kv_status load_leaf(struct backup_deletions *d, const struct backup_
 		enum kv_status read =
 			store_scan_open(s->store, STORE_DATA, buf_slice(&first), buf_slice(&end), &scan);
 		for (struct store_row row;
-		     read == KV_OK && status == KV_OK && store_scan_next(s->store, scan, &row, &read);) {
-			struct keyspace_key key;
-			struct deletion_name name;
-			uint32_t number;
-			if (keyspace_data_parse(row.key, &key) &&
-			    deletion_key_parse(key.bucket, key.key, &name, &number) && number == DELETION_HEAD)
-				status = add_list(d, sources, count, name, err);
-		}
+		     read == KV_OK && status == KV_OK && store_scan_next(s->store, scan, &row, &read);)
+			status = add_list_at(d, sources, count, row.key, err);
 		store_scan_close(s->store, scan);
+
+		/* A head may be only in the record of the transaction that has created it. */
+		const struct backup_lock_range locks =
+			backup_locks_between(&s->locks, buf_slice(&first), buf_slice(&end));
+		for (const struct backup_lock *lock = locks.first; lock != locks.end && status == KV_OK; lock++)
+			status = add_list_at(d, sources, count, lock->row_key, err);
+
 		if (read != KV_OK)
 			status = error_set(err, read, "cannot read %.120s: %s", s->name, status_text(read));
 	}

@@ -3,6 +3,7 @@
 
 #include "backup/backup_pieces.h"
 #include "base/bytes.h"
+#include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/derived.h"
@@ -64,7 +65,13 @@ enum kv_status backup_source_open(struct backup_source *s, struct error *err)
 {
 	KV_ASSERT(s->store && !s->map);
 	enum kv_status status = load_map(s, err);
-	return status == KV_OK ? load_floors(s, err) : status;
+	if (status == KV_OK)
+		status = load_floors(s, err);
+	if (status != KV_OK)
+		return status;
+
+	status = backup_locks_load(&s->locks, s->store, s->map->desc.partitions);
+	return status == KV_OK ? KV_OK : unreadable(s, status, err);
 }
 
 static void stop_reading(struct backup_source *s)
@@ -73,11 +80,13 @@ static void stop_reading(struct backup_source *s)
 	backup_waiting_release(&s->waiting);
 	buf_release(&s->key);
 	buf_release(&s->value);
+	s->locks_ahead = (struct backup_lock_range){0};
 }
 
 void backup_source_release(struct backup_source *s)
 {
 	stop_reading(s);
+	backup_locks_release(&s->locks);
 	cluster_map_free(s->map);
 	free(s->drops);
 	s->map = NULL;
@@ -191,12 +200,20 @@ static struct slice lesser(struct slice a, struct slice b)
 	return a.size == 0 || (b.size > 0 && slice_compare(b, a) < 0) ? b : a;
 }
 
+/** Empty if there is none. */
+static struct slice next_locked_key(const struct backup_source *s)
+{
+	return s->locks_ahead.first == s->locks_ahead.end ? slice_of(NULL, 0) : s->locks_ahead.first->row_key;
+}
+
 /** Empty when all sources are at their end. */
 static struct slice least_key(const struct backup_source *sources, size_t count)
 {
 	struct slice least = slice_of(NULL, 0);
-	for (const struct backup_source *s = sources; s != sources + count; s++)
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		least = lesser(least, lesser(buf_slice(&s->key), buf_slice(&s->waiting.key)));
+		least = lesser(least, next_locked_key(s));
+	}
 	return least;
 }
 
@@ -228,15 +245,19 @@ static struct copies copies_of(const struct backup_source *sources, size_t count
 			c.drop = version_max(c.drop, s->drops[partition]);
 		}
 	}
-	/* A replica rescues its eventual write as soon as it hears of the newest record. No rescue stays below a drop floor. */
+	return c;
+}
+
+/** A replica rescues its eventual write as soon as it hears of the newest record. No rescue stays below a drop floor. */
+static void add_rescues(const struct backup_source *sources, size_t count, struct slice key, struct copies *c)
+{
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
 		const struct record *copy = &s->record;
 		if (slice_equal(buf_slice(&s->key), key) && !copy->strong &&
-		    version_less(copy->ver, c.newest.ver) &&
-		    version_less(version_max(c.waiting.org, c.purged), copy->org))
-			c.waiting = *copy;
+		    version_less(copy->ver, c->newest.ver) &&
+		    version_less(version_max(c->waiting.org, c->purged), copy->org))
+			c->waiting = *copy;
 	}
-	return c;
 }
 
 /** Appends the key of the row of NAME to ROW_KEY, and returns its partition. */
@@ -250,9 +271,13 @@ static uint16_t locate(const struct backup_source *sources, uint32_t bucket, str
 	return key.partition;
 }
 
-/** Gives RET the newest record of KEY, or a zeroed one. Its value lies in VALUE, which is empty. Its expiry does not matter. */
+/**
+ * Gives RET the newest record of KEY, or a zeroed one. With ONLY, no other version counts. Its value lies in VALUE, which is empty. Its
+ * expiry does not matter.
+ */
 static enum kv_status read_newest(const struct backup_source *sources, size_t count, uint32_t bucket,
-				  struct slice key, struct buf *value, struct record *ret, struct error *err)
+				  struct slice key, const struct version *only, struct buf *value,
+				  struct record *ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf row_key = BUF_INIT, row = BUF_INIT;
 	uint16_t partition = locate(sources, bucket, key, &row_key);
@@ -271,7 +296,7 @@ static enum kv_status read_newest(const struct backup_source *sources, size_t co
 		packed_row_unpack(&row);
 		if (status != KV_OK || record_decode(buf_slice(&row), &record) != KV_OK)
 			return unreadable(s, status == KV_OK ? KV_CORRUPT : status, err);
-		if (version_less(ret->ver, record.ver)) {
+		if (only ? version_equal(record.ver, *only) : version_less(ret->ver, record.ver)) {
 			buf_clear(value);
 			buf_append_slice(value, record.value);
 			*ret = record;
@@ -288,45 +313,131 @@ static enum kv_status read_transaction(const struct backup_source *sources, size
 				       struct buf *ret, struct error *err)
 {
 	uint8_t bytes[TXN_RECORD_KEY_SIZE];
-	return read_newest(sources, count, TXN_BUCKET, txn_record_key(rid, bytes), ret, &(struct record){0}, err);
+	return read_newest(sources, count, TXN_BUCKET, txn_record_key(rid, bytes), /* only= */ NULL, ret,
+			   &(struct record){0}, err);
 }
 
-/** Resolves the lock of RECORD, if it has one. Its value may then lie in OWN, which is empty. *RET_LOST: see backup_lose. */
-static enum kv_status settle(const struct backup_source *sources, size_t count, uint32_t bucket, struct slice key,
-			     struct buf *own, struct record *record, bool *ret_lost, struct error *err)
+/** Gives *RET the record of the transaction RID, followed if it is linked. It lies in BYTES, which is empty. */
+static enum kv_status read_decision(const struct backup_source *sources, size_t count, struct request_id rid,
+				    struct buf *bytes, struct txn_record *ret, struct error *err)
 {
-	*ret_lost = false;
-	if (!record->intent)
-		return KV_OK;
 	CLEANUP(buf_release) struct buf parents = BUF_INIT;
-	KV_ASSERT(own->size == 0);
-	enum kv_status status = read_transaction(sources, count, intent_decode(record->value).holder.rid, own, err);
-	struct txn_record decision = txn_record_decode(buf_slice(own));
-	if (status == KV_OK && decision.state == TXN_LINKED) {
-		status = read_transaction(sources, count, decision.parent.rid, &parents, err);
-		const struct txn_record parent = txn_record_decode(buf_slice(&parents));
-		decision = txn_record_follow(&decision, &parent);
+	enum kv_status status = read_transaction(sources, count, rid, bytes, err);
+	*ret = txn_record_decode(buf_slice(bytes));
+	if (status != KV_OK || ret->state != TXN_LINKED)
+		return status;
+
+	status = read_transaction(sources, count, ret->parent.rid, &parents, err);
+	const struct txn_record parent = txn_record_decode(buf_slice(&parents));
+	*ret = txn_record_follow(ret, &parent);
+	ret->response = slice_of(NULL, 0); /* which may be the parent's */
+	return status;
+}
+
+/** What transactions have made of a key's record. */
+struct settled {
+	struct buf decision, base; /* the record may point into these, */
+	struct txn_made made;      /* and into this */
+	bool lost;                 /* see backup_lose */
+};
+
+static void settled_release(struct settled *settled)
+{
+	buf_release(&settled->decision);
+	buf_release(&settled->made.value);
+	buf_release(&settled->base);
+}
+
+/** Gives RECORD the WRITE of a journalled lock. It is newer. */
+static enum kv_status settle_write(const struct backup_source *sources, size_t count, struct txn_write write,
+				   struct settled *settled, struct record *record, struct error *err)
+{
+	struct record base = *record;
+	enum kv_status status = KV_OK;
+
+	/* The newest copy may come from a ballot that failed. */
+	if (!txn_write_fits(&write, &base))
+		status = read_newest(sources, count, write.bucket, write.key, &write.base, &settled->base, &base,
+				     err);
+	if (status != KV_OK)
+		return status;
+
+	/* Sources lack the base if they are no quorum, or after an unsafe recovery. Only a delta needs it. */
+	write.is_first |= !write.is_delta && !txn_write_fits(&write, &base);
+	const struct record_life life = life_of(&base);
+	settled->lost = !txn_write_fits(&write, &base) ||
+			!txn_write_make(&write, &base, write.is_first ? NULL : &life, &settled->made, record);
+	return KV_OK;
+}
+
+/** Resolves the journalled locks of the key. The last write counts, because a quorum had each of them before the next was made. */
+static enum kv_status settle_locks(const struct backup_source *sources, size_t count, struct slice row_key,
+				   struct settled *settled, struct record *record, struct error *err)
+{
+	struct txn_write last = {.stored = record->ver};
+	struct keyspace_key key;
+
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		const struct backup_lock_range locks = backup_locks_of(&s->locks, row_key);
+
+		for (const struct backup_lock *lock = locks.first; lock != locks.end; lock++) {
+			CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+			struct txn_record decision;
+			struct txn_write write;
+
+			enum kv_status status =
+				read_decision(sources, count, lock->holder.rid, &bytes, &decision, err);
+			if (status != KV_OK)
+				return status;
+
+			if (keyspace_data_parse(row_key, &key) &&
+			    txn_record_find(&decision, &lock->holder, key.bucket, key.key, &write) &&
+			    version_less(last.stored, write.stored)) {
+				last = write;
+				buf_release(&settled->decision);
+				settled->decision = bytes;
+				bytes = BUF_INIT;
+			}
+		}
 	}
-	KV_ASSERT(decision.state != TXN_LINKED || status != KV_OK);
+
+	if (settled->decision.size == 0 || MUTANT(lockunsaved))
+		return KV_OK;
+	return settle_write(sources, count, last, settled, record, err);
+}
+
+/** Makes RECORD, the newest copy of the key at ROW_KEY, what the key holds by the transactions that have locked it. */
+static enum kv_status settle(const struct backup_source *sources, size_t count, struct slice row_key,
+			     struct settled *settled, struct record *record, struct error *err)
+{
+	enum kv_status status = settle_locks(sources, count, row_key, settled, record, err);
+	struct keyspace_key key;
+	if (status != KV_OK || !record->intent || !keyspace_data_parse(row_key, &key))
+		return status;
+
+	struct txn_record decision;
+	buf_clear(&settled->decision);
+	buf_clear(&settled->made.value);
+	status = read_decision(sources, count, intent_decode(record->value).holder.rid, &settled->decision,
+			       &decision, err);
+
 	/* Sources lack the lock that a delta fits if they are no quorum, or after an unsafe recovery. They give the old value. */
-	CLEANUP(buf_release) struct buf made = BUF_INIT;
-	*ret_lost = status == KV_OK && !txn_settle(record, bucket, key, &decision, &made);
-	if (made.size > 0) {
-		buf_release(own);
-		*own = made;
-		made = BUF_INIT;
-	}
+	settled->lost |=
+		status == KV_OK && !txn_settle(record, key.bucket, key.key, &decision, &settled->made.value);
 	return status;
 }
 
 enum kv_status backup_merge_read(const struct backup_source *sources, size_t count, uint32_t bucket,
 				 struct slice key, struct buf *out, struct error *err)
 {
-	CLEANUP(buf_release) struct buf value = BUF_INIT, decided = BUF_INIT;
+	CLEANUP(buf_release) struct buf value = BUF_INIT, row_key = BUF_INIT;
+	CLEANUP(settled_release) struct settled settled = {0};
 	struct record record;
-	enum kv_status status = read_newest(sources, count, bucket, key, &value, &record, err);
+
+	locate(sources, bucket, key, &row_key);
+	enum kv_status status = read_newest(sources, count, bucket, key, /* only= */ NULL, &value, &record, err);
 	if (status == KV_OK)
-		status = settle(sources, count, bucket, key, &decided, &record, &(bool){false}, err);
+		status = settle(sources, count, buf_slice(&row_key), &settled, &record, err);
 	if (status == KV_OK && !record.tombstone)
 		buf_append_slice(out, record.value);
 	return status;
@@ -347,13 +458,16 @@ void backup_merge_read_page(const struct backup_source *sources, size_t count, u
 	size_t start = out->size;
 	locate(sources, bucket, key, &row_key);
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
-		CLEANUP(buf_release) struct buf row = BUF_INIT, decided = BUF_INIT;
-		struct record record;
+		CLEANUP(buf_release) struct buf row = BUF_INIT;
+		CLEANUP(settled_release) struct settled settled = {0};
+		struct record record = {.tombstone = true};
 		enum kv_status status =
 			store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row);
 		packed_row_unpack(&row);
-		if (status == KV_OK && record_decode(buf_slice(&row), &record) == KV_OK &&
-		    settle(sources, count, bucket, key, &decided, &record, &(bool){false}, NULL) == KV_OK &&
+		if (status == KV_OK)
+			status = record_decode(buf_slice(&row), &record);
+		if ((status == KV_OK || status == KV_NOT_FOUND) &&
+		    settle(sources, count, buf_slice(&row_key), &settled, &record, NULL) == KV_OK &&
 		    (is_page(&record, ref) || version_less(newest, record.ver))) {
 			newest = record.ver;
 			out->size = start;
@@ -437,17 +551,17 @@ static enum kv_status take_key(struct backup_source *sources, size_t count,
 	struct keyspace_key key;
 	if (!keyspace_data_parse(row_key, &key) || key.partition >= sources[0].map->desc.partitions)
 		return error_set(err, KV_CORRUPT, "the key of a held write is damaged; use another backup");
-	const struct copies copies = copies_of(sources, count, row_key, key.partition);
-	struct record record = copies.newest;
 	if (stored_rules_of_key(key.bucket, key.key)->restore != ON_RESTORE_WRITE)
 		return KV_OK;
-	CLEANUP(buf_release) struct buf decided = BUF_INIT;
-	bool lost;
-	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, &lost, err);
+	struct copies copies = copies_of(sources, count, row_key, key.partition);
+	CLEANUP(settled_release) struct settled settled = {0};
+	enum kv_status status = settle(sources, count, row_key, &settled, &copies.newest, err);
 	if (status != KV_OK)
 		return status;
-	if (lost)
+	if (settled.lost)
 		lose(arg, &key, /* held= */ NULL);
+	add_rescues(sources, count, row_key, &copies);
+	struct record record = copies.newest;
 	KV_ASSERT(!record.intent); /* a lock would be restored as part of the value */
 	uint64_t fence = MAX(record.fence, copies.fence);
 	if (version_at_most(copies.newest.ver, copies.drop))
@@ -486,6 +600,8 @@ static enum kv_status pass(struct backup_source *sources, size_t count, struct s
 	enum kv_status status = KV_OK;
 	for (size_t i = 0; i < count && status == KV_OK; i++) {
 		struct backup_source *s = &sources[i];
+		while (slice_equal(next_locked_key(s), key))
+			s->locks_ahead.first++;
 		if (slice_equal(buf_slice(&s->waiting.key), key))
 			status = backup_waiting_next(&s->waiting);
 		if (status != KV_OK)
@@ -522,6 +638,7 @@ static enum kv_status start_reading(struct backup_source *sources, size_t count,
 		struct backup_source *s = &sources[i];
 		KV_ASSERT(s->map && s->drops);
 		stop_reading(s);
+		s->locks_ahead = backup_locks_between(&s->locks, first, end);
 		status = store_scan_open(s->store, STORE_DATA, first, end, &s->scan);
 		if (status == KV_OK)
 			status = backup_waiting_open(&s->waiting, s->store, s->map->desc.partitions, first, end);
@@ -616,6 +733,7 @@ enum kv_status backup_merge_pieces(struct backup_source *sources, size_t count, 
 						  .node = s->node,
 						  .map = s->map,
 						  .drops = s->drops,
+						  .locks = s->locks,
 						  .index = s->index};
 	}
 	enum kv_status status = backup_deletions_load(&m.deletions, sources, count, err);

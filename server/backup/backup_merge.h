@@ -22,6 +22,7 @@
 
 #include "collection/page.h"
 #include "proto/msg.h"
+#include "server/backup/backup_locks.h"
 #include "server/backup/backup_waiting.h"
 #include "storage/keyspace.h"
 #include "storage/store.h"
@@ -37,9 +38,11 @@ struct backup_source {
 	struct buf key, value; /* of the present row; KEY is empty at the end */
 	struct record record;  /* points into VALUE */
 	struct backup_waiting waiting;
+	struct backup_locks locks;
+	struct backup_lock_range locks_ahead; /* those of the keys that are still to be read */
 };
 
-/** Reads the map and the floors. KV_CORRUPT, KV_NOT_FOUND: it is no node's store. SOURCE is released after an error, too. */
+/** Reads the map, the floors and the locks. KV_CORRUPT, KV_NOT_FOUND: it is no node's store. SOURCE is released after an error, too. */
 enum kv_status backup_source_open(struct backup_source *source, struct error *err);
 
 /** Not the store. Accepts a struct of which only public members are set. */

@@ -3,6 +3,7 @@ server_sources += files(
   'backup_catalog.c',
   'backup_deletions.c',
   'backup_hold.c',
+  'backup_locks.c',
   'backup_merge.c',
   'backup_read.c',
   'backup_waiting.c',

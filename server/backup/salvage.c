@@ -8,9 +8,12 @@
 
 #include "backup/backup_dir.h"
 #include "proto/codec.h"
+#include "replication/core/actions.h"
+#include "replication/index/lock_row.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/held_row.h"
 #include "replication/model/record.h"
+#include "replication/model/txn_record.h"
 #include "schema/stored.h"
 #include "server/backup/salvage_catalog.h"
 #include "server/disk/identity.h"
@@ -66,6 +69,38 @@ static void refuse(struct salvage *s, const char *what)
 		"the store has a %s in a later format than kvd %s can read; salvage it with the version that "
 		"this node ran before",
 		what, release.version);
+}
+
+/** Whether the new store has a lock of the key of LOCK, by the same attempt or a later one. */
+static bool has_later_lock(struct salvage *s, struct slice name, const struct lock_row *lock)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	struct lock_row found;
+
+	return store_get(s->store, STORE_META, name, /* cache_only= */ false, &value) == KV_OK &&
+	       lock_row_read(name, buf_slice(&value), &found) &&
+	       !version_less(found.holder.attempt, lock->holder.attempt);
+}
+
+/** The lock journals are not salvaged. So the keys that a transaction's record, STORED, writes get locks that lead a restore to it. */
+static void put_locks_of(struct salvage *s, struct slice stored)
+{
+	struct record rec;
+	if (record_decode(stored, &rec) != KV_OK)
+		return;
+
+	CLEANUP(actions_release) struct actions memory;
+	actions_init(&memory);
+	const struct txn_record record = txn_record_decode(rec.value);
+	struct reader in = reader_of(record.writes);
+
+	for (struct txn_write write; s->status == KV_OK && txn_write_take(&in, &write);) {
+		const struct lock_row lock = {.bucket = write.bucket, .key = write.key, .holder = record.name};
+		const struct disk_put row = lock_row_put(&memory, &lock, /* remove= */ false);
+
+		if (txn_write_is_journalled(&write) && !has_later_lock(s, row.key.key, &lock))
+			put(s, STORE_META, (struct store_row){.key = row.key.key, .value = row.value});
+	}
 }
 
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
@@ -156,6 +191,9 @@ static void take_row(void *arg, enum store_table table, struct store_row row)
 		put(s, table, row);
 	else
 		salvage_catalog_take(&s->catalog, row);
+
+	if (kind == STORED_TXN_RECORD)
+		put_locks_of(s, buf_slice(&s->unpacked));
 }
 
 /** Without a map it does nothing, and `describe` fails. */

@@ -11,6 +11,7 @@ server_sources += files(
   'identity.c',
   'leaf_sample.c',
   'lives.c',
+  'lock_replay.c',
   'map_store.c',
   'packer.c',
   'reclaim.c',

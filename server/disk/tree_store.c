@@ -5,6 +5,7 @@
 #include "replication/index/unfinished_row.h"
 #include "replication/tree/tree_journal.h"
 #include "server/disk/diskkey.h"
+#include "server/disk/lock_replay.h"
 #include "server/disk/unfinished_replay.h"
 
 struct tree_store {
@@ -66,7 +67,9 @@ static void write_tree(void *owner, const struct disk_put *puts, uint32_t count)
 
 enum kv_status tree_store_replay(struct store *store)
 {
-	enum kv_status status = unfinished_replay(store);
+	enum kv_status status = lock_replay(store);
+	if (status == KV_OK)
+		status = unfinished_replay(store);
 	if (status != KV_OK)
 		return status;
 
@@ -83,7 +86,7 @@ enum kv_status tree_store_replay(struct store *store)
 	while (s.status == KV_OK && store_scan_next(store, scan, &row, &s.status)) {
 		any = diskkey_decode(DISK_JOURNAL, row.key, &key);
 		KV_ASSERT(any); /* every key of the range is one */
-		if (!unfinished_row_is(&key))
+		if (!unfinished_row_is(&key) && !lock_journal_parse(&key, &(struct lock_place){0}))
 			tree_replay_take(replay, key.key, row.value);
 	}
 	store_scan_close(store, scan);

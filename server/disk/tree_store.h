@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Brings the tree table up to date from its journals, and removes them: those of the hash trees (replication/tree/tree_journal.h), and
- * those of unfinished keys (unfinished_replay.h).
+ * those of locks (lock_replay.h) and of unfinished keys (unfinished_replay.h).
  */
 #ifndef KV_SERVER_DISK_TREE_STORE_H
 #define KV_SERVER_DISK_TREE_STORE_H

@@ -104,7 +104,7 @@ def what_cannot_be_part_of_a_transaction_is_refused(c):
     with connect(c) as r:
         for words, error in [('DBSIZE', '-UNSUPPORTED'), ('FLUSHDB', '-UNSUPPORTED'), ('MULTI', 'not allowed from'),
                              ('EVAL 1 0', 'not allowed from'), ('NOTHING', 'Unknown command'),
-                             ('PFCOUNT k', '-UNSUPPORTED'), ('GET', 'Wrong number of args')]:
+                             ('LCS a b', '-UNSUPPORTED'), ('GET', 'Wrong number of args')]:
             contains(r('EVAL', CALL, 0, *words.split()), error)
         contains(r('EVAL', CALL, 1, '', 'GET', ''), 'a key must have 1 to')
         contains(r('EVAL_RO', CALL, 0, 'SET', 'k', 1), 'Write commands are not allowed')

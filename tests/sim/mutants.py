@@ -89,8 +89,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnanywhere',  # tests/progress/check.py
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
-             'batchcold', 'batchgap', 'batchunconfirmed', 'earlyfailed', 'earlyparts',  # test_batch_read.c
-             'lockdeclined',  # test_lock_plan.c
+             'batchcold', 'batchgap', 'batchunconfirmed',  # test_batch_read.c
+             'lockdeclined',  # test_large_values.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot',  # test_origins.c
              'treetrim',  # test_tree.c

@@ -4,10 +4,12 @@
 #include "replication/gc/gc_limits.h"
 #include "replication/index/due.h"
 #include "replication/index/index_limits.h"
+#include "replication/index/lock_row.h"
 #include "replication/index/unfinished_row.h"
 #include "replication/model/record.h"
 #include "replication/replica/ledger_row.h"
 #include "replication/tree/tree_inside.h"
+#include "replication/txn/txn_limits.h"
 #include "server/disk/diskkey.h"
 
 enum { DUE_NAME_BUCKET_AT = 9, INDEX_FIRST_BYTE = 0xff, HIDDEN_FIRST_BYTE = 0xff };
@@ -93,6 +95,10 @@ static struct sorted_row sort_tree(struct live_rows *l, struct store_row row)
 		return sort_due(l, &key);
 
 	if (diskkey_decode(DISK_JOURNAL, row.key, &key)) {
+		if (lock_journal_parse(&key, &(struct lock_place){0})) {
+			l->lock_journal_size += row.value.size;
+			return (struct sorted_row){.kind = STORED_LOCK_JOURNAL};
+		}
 		if (!unfinished_row_is(&key))
 			return (struct sorted_row){.kind = STORED_TREE_JOURNAL};
 		l->unfinished_size += row.value.size;
@@ -174,6 +180,7 @@ static uint64_t rows_max(const struct live_rows *l, enum stored_kind kind)
 	case STORED_HELD_SUM:
 	case STORED_RESCUE:
 	case STORED_HINT:
+	case STORED_LOCK:
 	case STORED_UNKNOWN:
 		return 0;
 
@@ -203,6 +210,8 @@ static uint64_t rows_max(const struct live_rows *l, enum stored_kind kind)
 		return (uint64_t)l->shards * LEDGER_ENTRIES_MAX;
 	case STORED_TREE_JOURNAL:
 		return (uint64_t)l->shards * TREE_TRIM_CHANGES;
+	case STORED_LOCK_JOURNAL:
+		return l->lock_journal_size <= (uint64_t)l->shards * LOCK_JOURNAL_SIZE ? UINT64_MAX : 0;
 	case STORED_UNFINISHED:
 		return unfinished_max(l);
 

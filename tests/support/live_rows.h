@@ -21,6 +21,7 @@ struct live_rows {
 	uint64_t rows[STORED_UNKNOWN + 1];
 	uint64_t dead[STORED_UNKNOWN + 1]; /* of those: each is one too many by itself */
 	uint64_t records, mortals, tree_marks, due_marks, index_marks, anchors, unfinished_size;
+	uint64_t lock_journal_size;
 };
 
 /** Counts one row of the store, and returns its kind. An ordinary key that begins with the byte ff, as hidden keys do, is of none. */

@@ -139,6 +139,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(may_hold);
 	SAME(searching);
 	SAME(apart);
+	SAME(minds_locks);
 	SAME(chain.id);
 	SAME(chain.index);
 	SAME(window_ms);
@@ -521,6 +522,9 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME(direct);
 	SAME(value_max);
 	SAME(lineage_max);
+	SAME(minds_locks);
+	SAME(holder.hlc);
+	SAME(holder.id);
 	SAME(offer.digest);
 	SAME_BYTES(offer.head);
 	SAME(offer.value_size);
@@ -545,6 +549,7 @@ static const char *differ_answer(const struct msg_replica_reply *a, const struct
 	SAME(no_room);
 	SAME(no_base);
 	SAME(offer_missed);
+	SAME(is_stuck);
 	SAME(out);
 	SAME_VERSION(memory_floor);
 	SAME_VERSION(searched);
@@ -585,6 +590,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(watermark.on_all);
 	SAME(watermark.left_epoch);
 	SAME(holds_nothing);
+	SAME(lock_age_ms);
 	SAME(starting);
 	SAME(building);
 	SAME(disk_low);

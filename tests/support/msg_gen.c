@@ -284,6 +284,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->may_hold = coin(rng);
 	r->searching = coin(rng);
 	r->apart = coin(rng);
+	r->minds_locks = coin(rng);
 	r->chain.id = number(rng, 64);
 	r->chain.index = number32(rng);
 	r->window_ms = number32(rng);
@@ -491,7 +492,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	else if (opcode == OP_TXN)
 		gen_txn_result(rng, arena, &r->txn);
 	else if (opcode_is_client(opcode) || opcode == OP_PING || opcode == OP_SCRIPT_FIND ||
-		 opcode == OP_READ_MANY)
+		 opcode == OP_READ_MANY || opcode == OP_LOCK || opcode == OP_APPLY)
 		r->value = bytes(rng, arena, 0, 1u << 16);
 	else if (opcode == OP_CLUSTER_CHANGE)
 		r->value = bytes(rng, arena, 0, TOKEN_SIZE_MAX);
@@ -560,6 +561,8 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->next = version(rng);
 	r->value_max = number32(rng);
 	r->lineage_max = number32(rng);
+	r->minds_locks = coin(rng);
+	r->holder = (struct version){.hlc = rng_next(rng), .id = rng_next(rng)};
 	r->offer.digest = number(rng, 64);
 	r->offer.head = bytes(rng, arena, 0, 100);
 	r->offer.value_size = number32(rng);
@@ -573,7 +576,7 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 static void gen_answer(struct rng *rng, struct arena *arena, struct msg_replica_reply *r)
 {
 	r->partition = partition(rng);
-	r->answer = (enum replica_answer)rng_between(rng, ANSWER_RECORD, ANSWER_BUSY);
+	r->answer = (enum replica_answer)rng_between(rng, ANSWER_RECORD, ANSWER_LOCKED);
 	if (r->answer == ANSWER_RECORD || r->answer == ANSWER_PROMISE)
 		gen_record(rng, arena, /* stored= */ false, &r->record);
 	r->drop_floor = version(rng);
@@ -584,6 +587,7 @@ static void gen_answer(struct rng *rng, struct arena *arena, struct msg_replica_
 	r->no_room = coin(rng);
 	r->no_base = coin(rng);
 	r->offer_missed = coin(rng);
+	r->is_stuck = coin(rng);
 	r->out = coin(rng);
 	r->memory_floor = version(rng);
 	r->searched = version(rng);
@@ -794,6 +798,7 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.watermark.on_all = number(rng, 64),
 			.watermark.left_epoch = number(rng, 64),
 			.holds_nothing = rng_below(rng, 2),
+			.lock_age_ms = number32(rng),
 			.core = number32(rng),
 			.backlog.count = (uint32_t)rng_between(rng, 0, PING_BACKLOG_MAX),
 		};

@@ -2,6 +2,7 @@
 #include "tests/support/upkeep.h"
 
 #include "replication/index/due.h"
+#include "replication/index/lock_row.h"
 #include "replication/index/unfinished_row.h"
 #include "replication/model/intent.h"
 #include "replication/tree/tree_inside.h"
@@ -46,12 +47,23 @@ static struct rows part_of(struct rows all, const uint8_t *prefix, size_t size)
 	return part;
 }
 
+/** Lock journals, which sort last, are no upkeep: nothing else has what they say. */
+static struct rows without_lock_journals(struct rows rows)
+{
+	for (struct disk_key key; rows.count > 0; rows.count--) {
+		if (!diskkey_decode(DISK_JOURNAL, rows.items[rows.count - 1].key, &key) ||
+		    !lock_journal_parse(&key, &(struct lock_place){0}))
+			break;
+	}
+	return rows;
+}
+
 void upkeep_harm(struct store *store, struct rng *rng)
 {
-	const uint8_t first = rng_below(rng, 3) > 0 ? KEYSPACE_JOURNAL : KEYSPACE_DUE, end = first + 1;
+	const uint8_t first = rng_below(rng, 3) > 0 ? KEYSPACE_JOURNAL : KEYSPACE_DUE;
 	CLEANUP(rows_release) struct rows all = rows_of(store, STORE_TREE);
-	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT;
-	struct rows part = part_of(all, &first, 1);
+	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT, end = BUF_INIT;
+	struct rows part = without_lock_journals(part_of(all, &first, 1));
 	uint64_t way = rng_below(rng, 3);
 	if (part.count < 2)
 		return;
@@ -67,9 +79,11 @@ void upkeep_harm(struct store *store, struct rng *rng)
 		key.data[DUE_BUCKET_AT - 1] ^= 0x80;
 	else
 		key.size = MIN(key.size, (size_t)DUE_BUCKET_AT + 1);
+	buf_append_slice(&end, part.items[part.count - 1].key);
+	buf_append_u8(&end, 0);
 	const struct store_op op = {STORE_TREE, remove, buf_slice(&key), buf_slice(&value)};
 	enum kv_status status =
-		way == 0 ? store_remove_range(store, STORE_TREE, slice_of(&first, 1), slice_of(&end, 1))
+		way == 0 ? store_remove_range(store, STORE_TREE, slice_of(&first, 1), buf_slice(&end))
 			 : store_write(store, &op, 1, /* sync= */ true);
 	KV_ASSERT(status == KV_OK);
 }

@@ -16,6 +16,12 @@
 #include "replication/peers/nearest.h"
 #include "replication/replica/slot.h"
 
+/** A read takes no turn. Nor does the holder of a lock, since the write that has the turn may be waiting for it. */
+static bool update_takes_turns(const struct op *op)
+{
+	return !update_is_read(op) && version_is_none(op->paxos.holder);
+}
+
 static void update_doubt(struct node_core *core, struct op *op, const char *text)
 {
 	doubt_keep(core, op);
@@ -46,6 +52,10 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 		*ret_text =
 			"the clock of this node or of a replica is wrong; see 'kvctl status' and correct it (NTP)";
 		return KV_CLOCK;
+	}
+	if (op_is_locked_out(core, op)) {
+		*ret_text = op_stuck_text;
+		return KV_UNAVAILABLE;
 	}
 	if (op->no_room) {
 		*ret_text = op_no_room_text;
@@ -108,7 +118,7 @@ static bool update_has_quorum(const struct node_core *core, const struct op *op)
 void update_again(struct node_core *core, struct op *op)
 {
 	bool hopeless = !update_has_quorum(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX ||
-			(op->paxos.defers && op->rejected);
+			(op->paxos.defers && op->rejected) || op_is_locked_out(core, op);
 	bool undecidable = op->paxos.unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
 	if (op->rejected)
@@ -712,7 +722,10 @@ void op_update_start(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(!update_is_read(op) && !op_is_page(op->opcode));
 	op->class = &op_update_class;
-	update_queue(core, op);
+	if (update_takes_turns(op))
+		update_queue(core, op);
+	else
+		update_prepare(core, op);
 }
 
 void op_update_identity(struct node_core *core, struct op *op)
@@ -742,7 +755,7 @@ static void update_on_timer(struct node_core *core, struct op *op)
 	else if (op_is_late(core, op))
 		update_give_up(core, op);
 	else if ((op->phase == PHASE_BACKOFF || op->phase == PHASE_QUEUED) && !op->paxos.turn &&
-		 !update_is_read(op))
+		 update_takes_turns(op))
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);

@@ -6,9 +6,6 @@
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/turn.h"
 
-/** All rewrites of a key form one lane, so that they take little room in its lineage. Nobody looks them up. */
-#define REWRITE_LANE UINT64_C(0x6574697277657200)
-
 const char *op_rewrite_flaw(const struct msg_request *r)
 {
 	struct rewrite cmd;
@@ -29,6 +26,8 @@ void op_rewrite_start(struct node_core *core, struct op *op)
 {
 	struct rewrite cmd = op_rewrite_command(op);
 	op->retry = false;
+	if (cmd.kind == REWRITE_RENEW)
+		op->paxos.holder = cmd.name.attempt;
 	op->after = MUTANT(confirmlow) ? 0 : cmd.after;
 	core_observe(core, op->after);
 	if (cmd.kind == REWRITE_LOCK && !(cmd.tries & INTENT_UPKEEP) && op_lacks_room(core, op)) {
@@ -78,8 +77,8 @@ void op_rewrite_fill(struct node_core *core, struct op *op, const struct record 
 	struct txn_write lost;
 	if (rewrite_has_lost(&cmd, base, r, &lost))
 		note_lost(&core->stats, &lost);
-	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
-	/* UNLOCK or FINISH will follow. */
+	r->rid = txn_lineage_id(r->ver);
+	/* UNLOCK or FINISH will follow, or the next decision of a reused record. */
 	op->paxos.followed = (cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE) && r->expires_ms == 0;
 	/* An fsync of their own would delay the client's next request. */
 	op->no_sync = (cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_FINISH) &&

@@ -34,6 +34,7 @@ struct paxos_state {
 	/* the present ballot */
 	struct version ballot;
 	enum accept_kind accept_kind;
+	struct version holder; /* REWRITE: the attempt whose journalled locks it passes; none: no lock */
 	bool defers; /* REWRITE: it ends at the first sign of a rival, to meet it at the preferred coordinator */
 	bool values_wanted;       /* the next PREPARE asks for values */
 	bool values_own;          /* the present one has asked only the own replica for a large value */

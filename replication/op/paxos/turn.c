@@ -208,6 +208,14 @@ void turn_note_contention(const struct node_core *core, struct op *op)
 		op->paxos.turn->contended_us = core->now.mono_us + CONTENTION_US;
 }
 
+struct op *turn_running(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	const struct turn *turn = turn_find(core->turns, bucket, key);
+
+	/* One whose turn has only just come is about to run. */
+	return turn && turn->running && !ilink_is_linked(&turn->running->paxos.turn_link) ? turn->running : NULL;
+}
+
 bool turn_is_taken(const struct node_core *core, const struct op *op)
 {
 	const struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));

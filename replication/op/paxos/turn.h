@@ -95,6 +95,9 @@ bool turn_is_recent(const struct node_core *core, const struct op *op, hlc_t hlc
 /** A ballot of OP, which may have no turn, was preempted. */
 void turn_note_contention(const struct node_core *core, struct op *op);
 
+/** The write that runs its ballots on a key, or NULL. */
+struct op *turn_running(const struct node_core *core, uint32_t bucket, struct slice key);
+
 /** True if a write of this core holds the turn on OP's key. */
 bool turn_is_taken(const struct node_core *core, const struct op *op);
 

@@ -109,12 +109,6 @@ static bool meets_hot_key(const struct facts *f, const struct facts *next)
 	       (next->writes ? HOT_WRITERS : 1u);
 }
 
-/** A lock stores the value of its key again, so the core refuses a batch on large values (WISH_DIVIDED). */
-static bool was_divided(const struct facts *f, const struct facts *next)
-{
-	return f->first->apart || next->last->apart;
-}
-
 /** A long run of reads, or on one key, needs no locks by itself. */
 static bool ends_long_run(const struct facts *f, const struct facts *next)
 {
@@ -138,9 +132,8 @@ static bool must_end(const struct facts *f, const struct facts *next)
 {
 	if (needs_own_commit(f, next) || is_full(f, next) || lacks_transactions(f, next))
 		return true;
-	return !shares_for_free(next) &&
-	       (was_divided(f, next) || writes_in_crowd(f, next) || meets_hot_key(f, next) ||
-		ends_long_run(f, next) || begins_many_reads(f, next));
+	return !shares_for_free(next) && (writes_in_crowd(f, next) || meets_hot_key(f, next) ||
+					  ends_long_run(f, next) || begins_many_reads(f, next));
 }
 
 /** F with OP appended, which brings NEW_KEYS. */

@@ -382,15 +382,6 @@ static void on_committed(struct resp_request *r, const struct msg *reply)
 
 static bool has_large_value(const struct group *g) { return g->view.largest_size > TXN_RECORD_SIZE; }
 
-static bool checks_large_value(const struct resp_view *view)
-{
-	for (const struct view_key *k = NULL; (k = resp_view_next(view, k));) {
-		if (k->matters && !k->now.written && blob_slice(k->now.value).size >= TXN_CHECKED_LARGE_SIZE)
-			return true;
-	}
-	return false;
-}
-
 static void commit(struct group *g)
 {
 	static const struct resp_request_events events = {.build = build_commit, .done = on_committed};
@@ -416,8 +407,7 @@ static void commit(struct group *g)
 	}
 	if (g->a.commit.opcode == OP_TXN) {
 		request_set_validates(&g->a.commit, true);
-		g->a.commit.request.local.wishes =
-			WISH_PATIENT | (checks_large_value(&g->view) ? WISH_VALIDATED : 0);
+		g->a.commit.request.local.wishes = WISH_PATIENT;
 	}
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;

@@ -10,7 +10,6 @@ struct locking {
 	struct resp_op *first;
 	uint32_t count;
 	bool writes;
-	bool is_divisible; /* none of its operations needs a transaction by itself */
 	struct buf steps;
 	struct resp_request *request;
 	struct resp_room room;
@@ -42,7 +41,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	m->request.level = LEVEL_STRONG;
 	m->request.txn = txn;
 	m->request.recallable = l->writes;
-	m->request.local.wishes = WISH_PATIENT | (l->is_divisible ? WISH_DIVIDED : 0);
+	m->request.local.wishes = WISH_PATIENT;
 	return l->count > 1 || !resp_pipeline_awaits_bucket(l->first, r, &txn);
 }
 
@@ -96,8 +95,6 @@ static void fail_several(const struct locking *l, const struct msg_result *failu
 		struct resp_op *next = resp_queue_next(op->queue, op);
 		if (failure->status == KV_TOO_LARGE && (op->returns || op->computes))
 			op->refused |= METHOD_LOCKING;
-		if (failure->status == KV_REFUSED && l->is_divisible)
-			op->apart = true;
 		if (failure->in_doubt)
 			resp_pipeline_end(op, failure);
 		else
@@ -126,7 +123,7 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 {
 	static const struct resp_request_events events = {.build = build, .done = on_done};
 	struct locking *l = first->runner = xcalloc(1, sizeof *l);
-	bool returns = false, has_other_key = false, are_single = true;
+	bool returns = false;
 	l->first = first;
 	for (struct resp_op *op = first; l->count < count; op = resp_queue_next(op->queue, op), l->count++) {
 		KV_ASSERT(!op->events->run && (count == 1 || op->watches.count == 0));
@@ -136,10 +133,7 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 			resp_step_cover_absent(op->pipeline->engine, op, s);
 		l->writes |= op->writes;
 		returns |= op->returns;
-		has_other_key |= op->hash != first->hash;
-		are_single &= op->one_key;
 	}
-	l->is_divisible = has_other_key && are_single;
 	l->request = resp_pipeline_request(first->pipeline, l->writes ? OP_TXN : OP_GET, &events, l);
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	resp_room_init(&l->room, first->pipeline->engine);

@@ -99,7 +99,6 @@ struct resp_op {
 	uint32_t patience; /* lost commits after which its batch leaves its group; 0: never */
 	unsigned refused;  /* methods */
 	bool one_key;
-	bool apart;       /* its batch was refused as a whole, so it shares no transaction again */
 	bool is_large;    /* see resp_op_meets_large */
 	bool returns;     /* a step replies with what it removed or replaced, which no retry can recover */
 	bool overtakes;   /* it waits for no claim: see resp_wait_lets_overtake */

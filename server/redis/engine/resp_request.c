@@ -98,11 +98,9 @@ static void name_write(struct resp_request *r, struct msg *m)
 	body->rid = r->rid;
 	if (!r->in_doubt)
 		lane_name(&r->lane, r->user, body);
-	for (uint32_t draws = 1; m->opcode == OP_TXN && r->attempts == 1 && draws < ISOLATION_DRAWS_MAX &&
-				 isolation_bars_transaction(e->core, body->rid);
-	     draws++) {
-		r->lane = lanes_enter(&e->lanes, /* key_hash= */ 0, r->lane.plain.client);
-		lane_name(&r->lane, r->user, body);
+	if (m->opcode == OP_TXN) {
+		body->local.wishes |= WISH_PRIVATE;
+		body->local.doubt = r->in_doubt ? r->doubt : (struct msg_doubt){0};
 	}
 	/* The node's clock may have been the reason for a refusal. A transaction keeps its age. */
 	if (!r->in_doubt && (m->opcode != OP_TXN || r->t0 == 0))
@@ -318,6 +316,9 @@ static void note_doubt(struct resp_request *r, const struct msg_result *result)
 		r->in_doubt = false;
 	else if (result->in_doubt)
 		r->in_doubt = true;
+
+	if (!request_id_is_none(result->local.doubt.record))
+		r->doubt = result->local.doubt;
 }
 
 static void note_time(struct resp_request *r, const struct msg_result *result)

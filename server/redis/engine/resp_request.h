@@ -58,7 +58,8 @@ struct resp_request {
 	enum { REQUEST_PAUSED, REQUEST_QUEUED, REQUEST_SENT } state;
 	struct ilink engine_link;
 	struct resp_timer timer;
-	struct request_id rid; /* zero for a read */
+	struct request_id rid;  /* zero for a read */
+	struct msg_doubt doubt; /* of a transaction */
 	struct lane lane;
 	hlc_t t0;
 	usec_t deadline_us;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/clients.h"
 
+#include "replication/replica/lock_table.h"
 #include "storage/keyspace.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/txn/request.h"
@@ -224,6 +225,17 @@ static void on_outcome(struct sim_txn_clients *all, struct sim_txn_client *c, en
 	pause_client(all, c);
 }
 
+/** A scan also finds the keys that have a journalled lock. It waits for a core that is still loading those. */
+static bool is_locked(const struct sim *sim, const struct sim_node *n, struct slice key)
+{
+	for (uint32_t i = 0; i < sim->options.core_count; i++) {
+		const struct node_core *core = n->cores[i].core;
+		if (!node_core_is_ready(core) || lock_table_holder(core, SIM_TXN_BUCKET, key))
+			return true;
+	}
+	return false;
+}
+
 /** A read of the cache sees every row here, and leaves a planned fault to the node. */
 static bool is_indexed(const struct sim *sim, uint32_t key)
 {
@@ -231,8 +243,9 @@ static bool is_indexed(const struct sim *sim, uint32_t key)
 	char text[16];
 	keyspace_index_key(&name, &(struct keyspace_key){.bucket = SIM_TXN_BUCKET, .key = value_key(key, text)});
 	for (const struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
-		if (!n->up || store_get(n->store, STORE_TREE, buf_slice(&name), /* cache_only= */ true, &value) !=
-				      KV_NOT_FOUND)
+		if (!n->up || is_locked(sim, n, value_key(key, text)) ||
+		    store_get(n->store, STORE_TREE, buf_slice(&name), /* cache_only= */ true, &value) !=
+			    KV_NOT_FOUND)
 			return true;
 	}
 	return false;

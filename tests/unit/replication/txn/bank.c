@@ -1,14 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/replication/txn/bank.h"
 
+#include "base/feature.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/op/op_limits.h"
+#include "replication/replica/lock_table.h"
 #include "replication/txn/txns.h"
 #include "tests/support/test.h"
 
 char results[256];
 struct version first_version;
 uint32_t successes;
+bool has_intents;
+
+int choose_journal(void **state)
+{
+	has_intents = false;
+	return 0;
+}
+
+int choose_intents(void **state)
+{
+	has_intents = true;
+	return 0;
+}
 
 static void note(const struct cluster *c)
 {
@@ -86,6 +101,8 @@ struct cluster *bank(void) { return bank_in(cluster_make(3)); }
 struct cluster *bank_in(struct cluster *c)
 {
 	c->map.catalog_version = 2;
+	if (has_intents)
+		c->map.feature_level = FEATURE_LOCK_JOURNAL - 1;
 	c->on_answer = note;
 	for (node_id i = 0; i < c->node_count; i++)
 		start(c, i);
@@ -108,17 +125,24 @@ void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
 {
 	uint32_t answers = c->answers;
 	lock_through_node_0(c);
-	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	keep(c, ANY, 2, has_intents ? OP_REWRITE : OP_LOCK, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, r);
+	while (!is_locked(c, 1, "a") || !is_locked(c, 0, "a"))
+		pass(c, LOCK_HEDGE_US);
 	heal(c);
-	drop(c, 2, ANY, OP_REWRITE, FOR_REQUESTS);
+	drop(c, 2, ANY, has_intents ? OP_REWRITE : OP_APPLY, FOR_REQUESTS);
 	if (decides)
 		release_kept(c);
 	frames_free(&c->kept);
 	assert_int_equal(c->answers, answers + decides);
 	crash(c, 2);
 	heal(c);
-	assert_int_not_equal(on_disk(c, 1, "a").intent, INTENT_NONE);
+	assert_true(is_locked(c, 1, "a"));
+}
+
+bool is_locked(const struct cluster *c, node_id i, const char *key)
+{
+	return on_disk(c, i, key).intent != INTENT_NONE || lock_table_holder(c->nodes[i].core, 0, slice_str(key));
 }
 
 void assert_clean(const struct cluster *c)
@@ -126,8 +150,8 @@ void assert_clean(const struct cluster *c)
 	for (node_id i = 0; i < 3; i++) {
 		if (!c->nodes[i].core)
 			continue;
-		assert_int_equal(on_disk(c, i, "a").intent, INTENT_NONE);
-		assert_int_equal(on_disk(c, i, "b").intent, INTENT_NONE);
+		assert_false(is_locked(c, i, "a"));
+		assert_false(is_locked(c, i, "b"));
 		assert_int_equal(stats_of(c, i).txn_lock_queues, 0);
 	}
 }

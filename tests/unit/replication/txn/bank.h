@@ -9,6 +9,15 @@
 	((struct msg_txn){.count = ARRAY_SIZE(((struct txn_step[]){__VA_ARGS__})),                                 \
 			  .steps = (struct txn_step[]){__VA_ARGS__}})
 
+/* Entries of a list of tests. A cluster has intents for locks until its upgrade from 0.11.0 is finalized. */
+#define WITH_JOURNAL(test) {.name = #test, .test_func = (test), .setup_func = choose_journal}
+#define WITH_INTENTS(test) {.name = #test "_with_intents", .test_func = (test), .setup_func = choose_intents}
+#define WITH_BOTH(test)    WITH_JOURNAL(test), WITH_INTENTS(test)
+
+int choose_journal(void **state);
+int choose_intents(void **state);
+extern bool has_intents;
+
 /** The results of the last response, as "status:value " for each step, with at most 16 bytes of a value. */
 extern char results[256];
 extern struct version first_version; /* of the first of them */
@@ -36,6 +45,9 @@ void lock_through_node_0(struct cluster *c);
 
 /** Node 2 locks the keys of R, which include a, and dies. With DECIDES it has stored the decision and answered by then. */
 void die_with_locks(struct cluster *c, struct msg_request r, bool decides);
+
+/** Node I has a lock of either kind on KEY. */
+bool is_locked(const struct cluster *c, node_id i, const char *key);
 
 void assert_clean(const struct cluster *c);
 

@@ -11,5 +11,7 @@ kv_tests += {'name': 'txn_rows', 'suite': 'unit',
   'sources': files('test_txn_rows.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'origins', 'suite': 'unit',
   'sources': files('test_origins.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'lock_plan', 'suite': 'unit',
-  'sources': files('test_lock_plan.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'large_values', 'suite': 'unit',
+  'sources': files('test_large_values.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'locks', 'suite': 'unit',
+  'sources': files('test_locks.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

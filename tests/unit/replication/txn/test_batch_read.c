@@ -174,9 +174,10 @@ static void a_weak_copy_does_not_count(void **state)
 static void a_locked_copy_does_not_count(void **state)
 {
 	struct cluster *c = cached_bank();
-	drop(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
+	drop(c, ANY, OUTSIDER, has_intents ? OP_REWRITE : OP_LOCK, FOR_REPLIES);
 	ask(c, OUTSIDER, OP_TXN, "", NULL, request(c, STEPS(add("a", 1), add("b", 1))));
-	assert_int_not_equal(on_disk(c, 0, "a").intent, INTENT_NONE);
+	while (!is_locked(c, 0, "a"))
+		pass(c, LOCK_HEDGE_US);
 	assert_int_equal(status_of(c, "a"), KV_CONFLICT);
 	cluster_free(c);
 }
@@ -237,7 +238,7 @@ static bool is_untouched(const struct cluster *c, const char *key)
 	return version_is_none(on_disk(c, 0, key).ver);
 }
 
-static void checked_keys_get_no_lock(void **state)
+static void checked_keys_store_nothing(void **state)
 {
 	struct cluster *c = bank_with_absent_keys();
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_OK);
@@ -246,70 +247,6 @@ static void checked_keys_get_no_lock(void **state)
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_CONDITION_FAILED);
 	assert_reads(c, 1, "a", "11");
 	assert_clean(c);
-	cluster_free(c);
-}
-
-static void a_checked_key_is_validated_only_after_the_locks_are_held(void **state)
-{
-	struct cluster *c = bank_with_absent_keys();
-	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
-	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
-	heal(c);
-	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
-	release_kept(c);
-	assert_reads(c, 1, "a", "10");
-	cluster_free(c);
-}
-
-/* The put comes after the transaction, which has found q7 absent. So must the get that follows the put. */
-static void a_read_waits_for_a_transaction_that_has_validated(void **state)
-{
-	struct cluster *c = bank_with_absent_keys();
-	keep(c, ANY, OUTSIDER, OP_REWRITE, FOR_REPLIES);
-	ask(c, OUTSIDER, OP_TXN, "", NULL, checking(c, /* writes= */ true));
-	heal(c);
-	keep(c, OUTSIDER, ANY, OP_REWRITE, FOR_REQUESTS);
-	release_kept(c);
-	heal(c);
-	assert_int_equal(kept_count(c), 1); /* the decision */
-	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
-	uint32_t answers = c->answers;
-	ask(c, 1, OP_GET, "a", NULL, strong);
-	assert_int_equal(c->answers, answers);
-	release_kept(c);
-	assert_int_equal(c->answers, answers + 2);
-	assert_reads(c, 1, "a", "11");
-	cluster_free(c);
-}
-
-static void checked_keys_get_locks_if_the_batch_read_fails(void **state)
-{
-	struct cluster *c = bank_with_absent_keys();
-	uint32_t answers = c->answers;
-	drop(c, 0, ANY, OP_READ_MANY, FOR_REQUESTS);
-	ask(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true));
-	pass(c, 100 * USEC_PER_MSEC);
-	assert_int_equal(c->answers, answers + 1);
-	assert_false(is_untouched(c, "q0"));
-	assert_int_equal(stats_of(c, 0).txn_restarts, 0);
-	assert_reads(c, 1, "a", "11");
-	assert_clean(c);
-	cluster_free(c);
-}
-
-static void many_checks_wait_for_a_write_in_flight(void **state)
-{
-	struct cluster *c = bank_with_absent_keys();
-	c->nodes[0].hold_writes = true;
-	assert_int_equal(call(c, 1, OP_PUT, "q7", "1", strong), KV_OK);
-	uint64_t operations = strong_operations(c);
-	uint32_t answers = c->answers;
-	ask(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ false));
-	c->nodes[0].hold_writes = false;
-	run(c);
-	pass(c, USEC_PER_MSEC);
-	assert_int_equal(c->answers, answers + 1);
-	assert_int_equal(strong_operations(c), operations);
 	cluster_free(c);
 }
 
@@ -333,39 +270,6 @@ static void a_checked_key_that_only_the_disks_have_is_found(void **state)
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, checking(c, /* writes= */ true)), KV_CONDITION_FAILED);
 	assert_true(is_untouched(c, "q0"));
 	assert_reads(c, 1, "a", "10");
-	cluster_free(c);
-}
-
-static void a_transaction_in_parts_validates_too_and_reads_wait_for_it(void **state)
-{
-	static char written[TXN_RECORD_KEYS_MAX][8];
-	static struct txn_step steps[CHECKED + 1 + TXN_RECORD_KEYS_MAX];
-	struct cluster *c = bank_with_absent_keys();
-	struct msg_request r = checking(c, /* writes= */ true);
-
-	memcpy(steps, r.txn.steps, r.txn.count * sizeof steps[0]);
-	for (uint32_t i = 0; i < TXN_RECORD_KEYS_MAX; i++) {
-		snprintf(written[i], sizeof written[i], "w%u", i);
-		steps[r.txn.count++] = put(written[i], "1");
-	}
-	r.txn.steps = steps;
-
-	keep(c, ANY, OUTSIDER, OP_READ_MANY, FOR_REPLIES);
-	ask(c, OUTSIDER, OP_TXN, "", NULL, r);
-	pass(c, USEC_PER_MSEC);
-	heal(c);
-	keep(c, OUTSIDER, ANY, OP_REWRITE, FOR_REQUESTS);
-	release_kept(c);
-	heal(c);
-	assert_int_equal(kept_count(c), 2); /* the links of its parts */
-
-	uint32_t answers = c->answers;
-	ask(c, 1, OP_GET, "a", NULL, strong);
-	assert_int_equal(c->answers, answers);
-	release_kept(c);
-	assert_int_equal(c->answers, answers + 2);
-	assert_reads(c, 1, "a", "11");
-	assert_true(is_untouched(c, "q0"));
 	cluster_free(c);
 }
 
@@ -628,38 +532,33 @@ static void idle_waits_need_no_reads_to_notice_a_missed_write(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_replica_needs_one_message_for_all_keys),
-		cmocka_unit_test(any_node_reads_deleted_and_absent_keys),
-		cmocka_unit_test(a_write_that_the_own_replica_missed_is_found),
-		cmocka_unit_test(the_second_round_finds_a_write_during_the_first),
-		cmocka_unit_test(a_lost_message_costs_a_short_wait_and_many_end_the_tries),
-		cmocka_unit_test(a_value_that_may_have_expired_is_left_to_a_strong_read),
-		cmocka_unit_test(a_copy_counts_once_it_is_durable),
-		cmocka_unit_test(a_weak_copy_does_not_count),
-		cmocka_unit_test(a_locked_copy_does_not_count),
-		cmocka_unit_test(a_request_that_is_cut_short_or_too_long_is_refused),
-		cmocka_unit_test(checked_keys_get_no_lock),
-		cmocka_unit_test(a_checked_key_is_validated_only_after_the_locks_are_held),
-		cmocka_unit_test(a_read_waits_for_a_transaction_that_has_validated),
-		cmocka_unit_test(checked_keys_get_locks_if_the_batch_read_fails),
-		cmocka_unit_test(many_checks_wait_for_a_write_in_flight),
-		cmocka_unit_test(checked_keys_are_read_from_the_disks),
-		cmocka_unit_test(a_checked_key_that_only_the_disks_have_is_found),
-		cmocka_unit_test(a_transaction_in_parts_validates_too_and_reads_wait_for_it),
-		cmocka_unit_test(any_node_reads_uncached_and_absent_keys_in_a_batch),
-		cmocka_unit_test(uncached_keys_beyond_the_first_wave_take_one_request),
-		cmocka_unit_test(a_disk_that_hangs_delays_a_read_only_briefly),
-		cmocka_unit_test(large_values_do_not_end_the_tries),
-		cmocka_unit_test(no_other_node_is_asked_for_the_smaller_part_of_the_keys),
-		cmocka_unit_test(strong_reads_find_the_sizes_of_medium_values_in_two_round_trips),
-		cmocka_unit_test(a_key_whose_copies_differ_is_read_alone_and_once),
-		cmocka_unit_test(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
-		cmocka_unit_test(the_batch_is_confirmed_after_the_strong_read),
-		cmocka_unit_test(only_the_keys_that_keep_changing_get_locks),
-		cmocka_unit_test(keys_read_apart_are_answered_or_skipped_without_strong_reads),
-		cmocka_unit_test(no_key_is_read_apart_without_a_quorum_or_under_a_lock),
-		cmocka_unit_test(only_reads_run_apart),
-		cmocka_unit_test(idle_waits_need_no_reads_to_notice_a_missed_write),
+		WITH_BOTH(a_replica_needs_one_message_for_all_keys),
+		WITH_BOTH(any_node_reads_deleted_and_absent_keys),
+		WITH_BOTH(a_write_that_the_own_replica_missed_is_found),
+		WITH_BOTH(the_second_round_finds_a_write_during_the_first),
+		WITH_BOTH(a_lost_message_costs_a_short_wait_and_many_end_the_tries),
+		WITH_BOTH(a_value_that_may_have_expired_is_left_to_a_strong_read),
+		WITH_BOTH(a_copy_counts_once_it_is_durable),
+		WITH_BOTH(a_weak_copy_does_not_count),
+		WITH_BOTH(a_locked_copy_does_not_count),
+		WITH_BOTH(a_request_that_is_cut_short_or_too_long_is_refused),
+		WITH_JOURNAL(checked_keys_store_nothing),
+		WITH_JOURNAL(checked_keys_are_read_from_the_disks),
+		WITH_JOURNAL(a_checked_key_that_only_the_disks_have_is_found),
+		WITH_BOTH(any_node_reads_uncached_and_absent_keys_in_a_batch),
+		WITH_BOTH(uncached_keys_beyond_the_first_wave_take_one_request),
+		WITH_BOTH(a_disk_that_hangs_delays_a_read_only_briefly),
+		WITH_BOTH(large_values_do_not_end_the_tries),
+		WITH_BOTH(no_other_node_is_asked_for_the_smaller_part_of_the_keys),
+		WITH_BOTH(strong_reads_find_the_sizes_of_medium_values_in_two_round_trips),
+		WITH_BOTH(a_key_whose_copies_differ_is_read_alone_and_once),
+		WITH_BOTH(a_key_that_is_locked_everywhere_is_not_taken_for_absent),
+		WITH_BOTH(the_batch_is_confirmed_after_the_strong_read),
+		WITH_JOURNAL(only_the_keys_that_keep_changing_get_locks),
+		WITH_BOTH(keys_read_apart_are_answered_or_skipped_without_strong_reads),
+		WITH_BOTH(no_key_is_read_apart_without_a_quorum_or_under_a_lock),
+		WITH_BOTH(only_reads_run_apart),
+		WITH_BOTH(idle_waits_need_no_reads_to_notice_a_missed_write),
 	};
 	return test_run("batch_read", tests);
 }

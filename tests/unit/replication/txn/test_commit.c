@@ -65,7 +65,7 @@ static void many_distant_clients_take_a_few_turns_together(void **state)
 static void a_holder_that_is_at_work_keeps_its_lock(void **state)
 {
 	struct cluster *c = bank();
-	keep(c, ANY, 2, OP_ACCEPT, FOR_REPLIES);
+	keep(c, ANY, 2, has_intents ? OP_ACCEPT : OP_LOCK, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, patient(c, STEPS(add("a", 1))));
 	successes = 0;
 	ask(c, 0, OP_TXN, "", NULL, patient(c, STEPS(add("a", 100))));
@@ -511,22 +511,22 @@ static void a_collection_needs_its_encoding_and_a_reader_that_knows_types(void *
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_type_survives_locks_whose_holder_died),
-		cmocka_unit_test(a_collection_needs_its_encoding_and_a_reader_that_knows_types),
-		cmocka_unit_test(many_distant_clients_take_a_few_turns_together),
-		cmocka_unit_test(a_holder_that_is_at_work_keeps_its_lock),
-		cmocka_unit_test(a_younger_holder_yields_without_an_abort),
-		cmocka_unit_test(each_member_of_a_group_has_its_own_result_and_version),
-		cmocka_unit_test(two_tries_of_a_request_never_share_a_group),
-		cmocka_unit_test(an_older_transaction_passes_those_that_wait),
-		cmocka_unit_test(a_member_that_is_cancelled_or_late_leaves_its_group),
-		cmocka_unit_test(a_member_does_not_fail_for_the_key_of_another),
-		cmocka_unit_test(a_large_transaction_is_whole_wherever_its_coordinator_dies),
-		cmocka_unit_test(a_part_is_not_given_up_while_its_parent_is_linked_to_a_group),
-		cmocka_unit_test(a_link_lasts_as_long_as_its_group_can_commit),
-		cmocka_unit_test(a_large_transaction_leaves_room_for_others),
-		cmocka_unit_test(a_lock_does_not_move_the_old_value),
-		cmocka_unit_test(a_replica_that_missed_the_old_value_gets_the_whole_lock),
+		WITH_BOTH(the_type_survives_locks_whose_holder_died),
+		WITH_BOTH(a_collection_needs_its_encoding_and_a_reader_that_knows_types),
+		WITH_BOTH(many_distant_clients_take_a_few_turns_together),
+		WITH_BOTH(a_holder_that_is_at_work_keeps_its_lock),
+		WITH_INTENTS(a_younger_holder_yields_without_an_abort),
+		WITH_BOTH(each_member_of_a_group_has_its_own_result_and_version),
+		WITH_BOTH(two_tries_of_a_request_never_share_a_group),
+		WITH_BOTH(an_older_transaction_passes_those_that_wait),
+		WITH_BOTH(a_member_that_is_cancelled_or_late_leaves_its_group),
+		WITH_BOTH(a_member_does_not_fail_for_the_key_of_another),
+		WITH_BOTH(a_large_transaction_is_whole_wherever_its_coordinator_dies),
+		WITH_BOTH(a_part_is_not_given_up_while_its_parent_is_linked_to_a_group),
+		WITH_BOTH(a_link_lasts_as_long_as_its_group_can_commit),
+		WITH_BOTH(a_large_transaction_leaves_room_for_others),
+		WITH_BOTH(a_lock_does_not_move_the_old_value),
+		WITH_INTENTS(a_replica_that_missed_the_old_value_gets_the_whole_lock),
 	};
 	return test_run("core_commit", tests);
 }

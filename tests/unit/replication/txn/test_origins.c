@@ -70,10 +70,10 @@ static void a_replica_that_restarts_draws_no_clock_ahead(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_transaction_takes_no_old_ballot),
-		cmocka_unit_test(a_write_without_a_time_takes_no_old_ballot),
-		cmocka_unit_test(a_write_of_a_client_that_lags_takes_no_old_ballot),
-		cmocka_unit_test(a_replica_that_restarts_draws_no_clock_ahead),
+		WITH_BOTH(a_transaction_takes_no_old_ballot),
+		WITH_BOTH(a_write_without_a_time_takes_no_old_ballot),
+		WITH_BOTH(a_write_of_a_client_that_lags_takes_no_old_ballot),
+		WITH_BOTH(a_replica_that_restarts_draws_no_clock_ahead),
 	};
 	return test_run("origins", tests);
 }

@@ -123,15 +123,15 @@ static void only_an_eventual_read_misses_a_decision(void **state)
 	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3)));
 	die_with_locks(c, r, /* decides= */ true);
 	assert_reads_at(c, LEVEL_EVENTUAL, "a", "10");
+	struct msg_request scan = {
+		.level = LEVEL_EVENTUAL, .partition = data_key("b").partition, .prefix = slice_str("b")};
+	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
+	assert_slice_equal(buf_slice(&c->listed), slice_str("b=10 "));
+	scan.level = LEVEL_STRONG;
+	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
+	assert_slice_equal(buf_slice(&c->listed), slice_str("b=13 "));
 	for (enum msg_level level = LEVEL_SESSION; level <= LEVEL_STRONG; level++)
 		assert_reads_at(c, level, "a", "7");
-	struct msg_request scan = {
-		.level = LEVEL_STRONG, .partition = data_key("a").partition, .prefix = slice_str("a")};
-	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
-	assert_slice_equal(buf_slice(&c->listed), slice_str("a=7 "));
-	scan.level = LEVEL_EVENTUAL;
-	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
-	assert_slice_equal(buf_slice(&c->listed), slice_str("a=10 "));
 	r.attempt = 1;
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
 	assert_string_equal(results, "ok:7 ok:13 ");
@@ -240,7 +240,7 @@ static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 	struct msg_request older = request(c, STEPS(add("a", 1)));
 	pass(c, TICK_US);
 	lock_through_node_0(c);
-	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	keep(c, ANY, 2, has_intents ? OP_REWRITE : OP_LOCK, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(add("a", 100), add("b", 100))));
 	successes = 0;
 	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(add("b", 1))));
@@ -263,7 +263,7 @@ static bool put_overtakes_a_lock(void)
 {
 	struct cluster *c = bank();
 	lock_through_node_0(c);
-	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	keep(c, ANY, 2, has_intents ? OP_REWRITE : OP_LOCK, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(get("a"), add("b", 1))));
 	successes = 0;
 	ask(c, 0, OP_PUT, "a", "5", strong);
@@ -529,31 +529,31 @@ static void an_unknown_bucket_is_ordinary_unless_the_client_knows_better(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_transfer_is_answered_after_two_writes_in_sequence),
-		cmocka_unit_test(steps_see_each_other_and_a_refusal_writes_nothing),
-		cmocka_unit_test(a_lock_does_not_count_as_a_change_of_an_absent_key),
-		cmocka_unit_test(reads_pass_an_undecided_lock_and_a_write_aborts_it),
-		cmocka_unit_test(a_read_of_the_size_alone_sees_through_a_lock),
-		cmocka_unit_test(only_an_eventual_read_misses_a_decision),
-		cmocka_unit_test(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
-		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
-		cmocka_unit_test(a_delta_that_does_not_fit_is_reported),
-		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
-		cmocka_unit_test(a_put_waits_for_a_lock),
-		cmocka_unit_test(a_lock_lies_above_the_bound_of_its_bucket),
-		cmocka_unit_test(a_transaction_takes_no_lock_during_the_hold_of_a_backup),
-		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
-		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
-		cmocka_unit_test(a_recallable_transaction_keeps_the_numbers_of_all_its_steps),
-		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
-		cmocka_unit_test(a_large_value_that_a_transaction_takes_is_kept_for_a_retry),
-		cmocka_unit_test(a_short_request_cannot_make_large_values_without_bound),
-		cmocka_unit_test(other_steps_under_the_same_id_learn_nothing),
-		cmocka_unit_test(a_retried_update_does_not_return_the_intent),
-		cmocka_unit_test(a_retry_finds_its_write_under_a_lock_that_outlasts_its_time),
-		cmocka_unit_test(nearly_full_disks_end_locks_and_take_no_new_ones),
-		cmocka_unit_test(other_buckets_and_the_records_themselves_are_refused),
-		cmocka_unit_test(an_unknown_bucket_is_ordinary_unless_the_client_knows_better),
+		WITH_INTENTS(a_transfer_is_answered_after_two_writes_in_sequence),
+		WITH_BOTH(steps_see_each_other_and_a_refusal_writes_nothing),
+		WITH_BOTH(a_lock_does_not_count_as_a_change_of_an_absent_key),
+		WITH_BOTH(reads_pass_an_undecided_lock_and_a_write_aborts_it),
+		WITH_BOTH(a_read_of_the_size_alone_sees_through_a_lock),
+		WITH_BOTH(only_an_eventual_read_misses_a_decision),
+		WITH_BOTH(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
+		WITH_INTENTS(a_lock_that_arrives_late_does_not_write_again),
+		WITH_INTENTS(a_delta_that_does_not_fit_is_reported),
+		WITH_BOTH(an_older_transaction_does_not_wait_for_a_younger_one),
+		WITH_BOTH(a_put_waits_for_a_lock),
+		WITH_BOTH(a_lock_lies_above_the_bound_of_its_bucket),
+		WITH_BOTH(a_transaction_takes_no_lock_during_the_hold_of_a_backup),
+		WITH_BOTH(a_value_keeps_its_expiry_under_a_lock),
+		WITH_BOTH(a_transaction_older_than_its_record_is_never_applied),
+		WITH_BOTH(a_recallable_transaction_keeps_the_numbers_of_all_its_steps),
+		WITH_BOTH(large_values_are_limited_and_not_kept_for_a_retry),
+		WITH_BOTH(a_large_value_that_a_transaction_takes_is_kept_for_a_retry),
+		WITH_BOTH(a_short_request_cannot_make_large_values_without_bound),
+		WITH_BOTH(other_steps_under_the_same_id_learn_nothing),
+		WITH_BOTH(a_retried_update_does_not_return_the_intent),
+		WITH_BOTH(a_retry_finds_its_write_under_a_lock_that_outlasts_its_time),
+		WITH_BOTH(nearly_full_disks_end_locks_and_take_no_new_ones),
+		WITH_BOTH(other_buckets_and_the_records_themselves_are_refused),
+		WITH_BOTH(an_unknown_bucket_is_ordinary_unless_the_client_knows_better),
 	};
-	return cmocka_run_group_tests_name("core_txn", tests, NULL, NULL);
+	return test_run("core_txn", tests);
 }

@@ -37,7 +37,7 @@ static void a_key_that_stays_absent_gets_no_index_row_and_no_note(void **state)
 	struct cluster *c = bank();
 	keep_notes(c);
 	die_with_locks(c, request(c, STEPS(add("a", 1), get("b"), get("c"))), /* decides= */ true);
-	assert_int_equal(on_disk(c, 1, "c").intent, INTENT_ON_ABSENT);
+	assert_true(is_locked(c, 1, "c"));
 	assert_int_equal(index_rows(c), 0);
 	pass(c, 4 * TXN_ORPHAN_US);
 	assert_clean(c);
@@ -54,7 +54,7 @@ static void a_scan_finds_a_key_that_is_committed_and_still_locked(void **state)
 		       /* decides= */ true);
 	assert_int_equal(call(c, 0, OP_RANGE, "", NULL, strong), KV_OK);
 	assert_slice_equal(buf_slice(&c->listed), slice_str("a=10 b=10 c=new "));
-	assert_int_equal(on_disk(c, 1, "c").intent, INTENT_ON_ABSENT);
+	assert_int_equal(on_disk(c, 1, "c").intent, has_intents ? INTENT_ON_ABSENT : INTENT_NONE);
 	cluster_free(c);
 }
 
@@ -145,7 +145,7 @@ static void reads_and_survivors_complete_a_push_from_a_small_record(void **state
 	assert_true(die_in_a_push(c) < OLD_ITEM_SIZE / 4);
 	assert_int_equal(call(c, 1, OP_GET, "list", NULL, strong), KV_OK);
 	assert_is_pushed(buf_slice(&c->value));
-	assert_int_equal(on_disk(c, 1, "list").intent, INTENT_ON_VALUE);
+	assert_int_equal(on_disk(c, 1, "list").intent, has_intents ? INTENT_ON_VALUE : INTENT_NONE);
 	pass(c, 4 * TXN_ORPHAN_US);
 	assert_clean(c);
 	assert_is_pushed(on_disk(c, 1, "list").value);
@@ -231,15 +231,15 @@ static void a_delta_gives_its_value_or_nothing(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_key_that_stays_absent_gets_no_index_row_and_no_note),
-		cmocka_unit_test(a_scan_finds_a_key_that_is_committed_and_still_locked),
-		cmocka_unit_test(a_value_that_replaces_such_a_lock_gets_its_row),
-		cmocka_unit_test(a_value_that_a_transaction_deletes_or_finds_expired_loses_its_row),
-		cmocka_unit_test(an_unlist_that_meets_such_a_lock_removes_the_row),
-		cmocka_unit_test(reads_and_survivors_complete_a_push_from_a_small_record),
-		cmocka_unit_test(a_read_of_a_failed_lock_on_another_value_asks_a_quorum),
-		cmocka_unit_test(a_busy_list_is_locked_without_a_prepare),
-		cmocka_unit_test(a_delta_gives_its_value_or_nothing),
+		WITH_BOTH(a_key_that_stays_absent_gets_no_index_row_and_no_note),
+		WITH_BOTH(a_scan_finds_a_key_that_is_committed_and_still_locked),
+		WITH_INTENTS(a_value_that_replaces_such_a_lock_gets_its_row),
+		WITH_BOTH(a_value_that_a_transaction_deletes_or_finds_expired_loses_its_row),
+		WITH_INTENTS(an_unlist_that_meets_such_a_lock_removes_the_row),
+		WITH_BOTH(reads_and_survivors_complete_a_push_from_a_small_record),
+		WITH_INTENTS(a_read_of_a_failed_lock_on_another_value_asks_a_quorum),
+		WITH_INTENTS(a_busy_list_is_locked_without_a_prepare),
+		WITH_BOTH(a_delta_gives_its_value_or_nothing),
 	};
 	return test_run("txn_rows", tests);
 }

@@ -6,7 +6,7 @@
 #include "replication/txn/txns.h"
 #include "tests/unit/replication/txn/bank.h"
 
-enum { KEYS = 130, LARGE_SIZE = TXN_DIVIDED_SIZE + 1000, OUTSIDER = 3 };
+enum { KEYS = 130, LARGE_SIZE = 130 << 10, OUTSIDER = 3 };
 
 _Static_assert(KEYS > TXN_FOUND_MAX / LARGE_SIZE && KEYS > TXN_RECORD_KEYS_MAX,
 	       "all keys are too much, and need parts");
@@ -139,10 +139,10 @@ static void a_patient_sender_gets_the_time_that_a_large_value_takes(void **state
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(values_beyond_the_limit_are_not_stored_again_and_can_be_deleted_blindly),
-		cmocka_unit_test(a_large_value_within_the_limit_is_part_of_the_transaction),
-		cmocka_unit_test(a_lock_that_is_sent_again_is_not_declined),
-		cmocka_unit_test(a_patient_sender_gets_the_time_that_a_large_value_takes),
+		WITH_JOURNAL(values_beyond_the_limit_are_not_stored_again_and_can_be_deleted_blindly),
+		WITH_BOTH(a_large_value_within_the_limit_is_part_of_the_transaction),
+		WITH_INTENTS(a_lock_that_is_sent_again_is_not_declined),
+		WITH_BOTH(a_patient_sender_gets_the_time_that_a_large_value_takes),
 	};
-	return test_run("lock_plan", tests);
+	return test_run("large_values", tests);
 }

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/model/lock_message.h"
+
+enum { COPY_TOMBSTONE = 1, COPY_WEAK = 2, COPY_INTENT = 4, COPY_HAS_VALUE = 8 };
+
+void lock_head_append(struct buf *out, const struct lock_head *head)
+{
+	txn_name_append(out, &head->holder);
+	buf_append_le64(out, head->epoch);
+	buf_append_u8(out, head->flags);
+	version_append(out, head->replaces);
+	buf_append_le32(out, head->value_max);
+}
+
+struct lock_head lock_head_take(struct reader *in)
+{
+	struct lock_head head = {.holder = txn_name_take(in)};
+
+	head.epoch = reader_le64(in);
+	head.flags = reader_u8(in);
+	head.replaces = version_take(in);
+	head.value_max = reader_le32(in);
+	in->failed |= version_is_none(head.holder.attempt);
+	return head;
+}
+
+void lock_key_append(struct buf *out, const struct lock_key *key)
+{
+	KV_ASSERT(key->key.size > 0 && key->key.size <= KEY_SIZE_MAX);
+
+	buf_append_le32(out, key->bucket);
+	buf_append_u8(out, key->wants_value);
+	buf_append_le16(out, (uint16_t)key->key.size);
+	buf_append_slice(out, key->key);
+}
+
+struct lock_key lock_key_take(struct reader *in)
+{
+	struct lock_key key = {.bucket = reader_le32(in)};
+
+	key.wants_value = reader_u8(in) != 0;
+	size_t size = reader_le16(in);
+	const uint8_t *data = reader_take(in, size);
+	in->failed |= size == 0 || size > KEY_SIZE_MAX;
+	if (!in->failed)
+		key.key = slice_of(data, size);
+	return key;
+}
+
+static uint8_t flags_of(const struct record *rec)
+{
+	unsigned flags = 0;
+
+	if (rec->tombstone)
+		flags |= COPY_TOMBSTONE;
+	if (rec->weak)
+		flags |= COPY_WEAK;
+	if (rec->intent)
+		flags |= COPY_INTENT;
+	if (rec->has_value)
+		flags |= COPY_HAS_VALUE;
+	return (uint8_t)flags;
+}
+
+void lock_copy_append(struct buf *out, const struct lock_copy *copy)
+{
+	const struct record *rec = &copy->rec;
+	KV_ASSERT(!rec->has_value || rec->value.size == rec->value_size);
+
+	buf_append_le16(out, copy->index);
+	buf_append_u8(out, (uint8_t)copy->answer);
+	if (copy->answer != LOCK_GRANTED)
+		return;
+
+	buf_append_le64(out, copy->promised);
+	version_append(out, rec->ver);
+	if (version_is_none(rec->ver)) {
+		version_append(out, copy->floor);
+		return;
+	}
+
+	version_append(out, rec->org);
+	buf_append_le64(out, rec->expires_ms);
+	buf_append_le64(out, rec->fence);
+	buf_append_u8(out, (uint8_t)rec->type);
+	buf_append_u8(out, flags_of(rec));
+	buf_append_le32(out, rec->value_size);
+	if (rec->has_value)
+		buf_append_slice(out, rec->value);
+}
+
+struct lock_copy lock_copy_take(struct reader *in)
+{
+	struct lock_copy copy = {.index = reader_le16(in)};
+	struct record *rec = &copy.rec;
+
+	copy.answer = reader_u8(in);
+	in->failed |= copy.answer > LOCK_DROPPED;
+	if (copy.answer != LOCK_GRANTED)
+		return copy;
+
+	copy.promised = reader_le64(in);
+	rec->ver = version_take(in);
+	if (version_is_none(rec->ver)) {
+		copy.floor = version_take(in);
+		return copy;
+	}
+
+	rec->org = version_take(in);
+	rec->expires_ms = reader_le64(in);
+	rec->fence = reader_le64(in);
+	rec->type = reader_u8(in);
+	uint8_t flags = reader_u8(in);
+	rec->tombstone = flags & COPY_TOMBSTONE;
+	rec->weak = flags & COPY_WEAK;
+	rec->intent = flags & COPY_INTENT ? INTENT_ON_VALUE : INTENT_NONE;
+	rec->has_value = flags & COPY_HAS_VALUE;
+	rec->value_size = reader_le32(in);
+	if (rec->has_value)
+		rec->value = slice_of(reader_take(in, rec->value_size), rec->value_size);
+
+	in->failed |= !value_type_is_known(rec->type) || rec->value_size > VALUE_SIZE_MAX;
+	return copy;
+}
+
+struct apply_entry apply_entry_take(struct reader *in)
+{
+	struct apply_entry entry = {.kind = reader_u8(in)};
+
+	if (entry.kind == APPLY_RELEASE) {
+		const struct lock_key key = lock_key_take(in);
+		entry.write = (struct txn_write){.bucket = key.bucket, .key = key.key};
+		return entry;
+	}
+
+	bool is_sound = txn_write_take(in, &entry.write) && txn_write_is_journalled(&entry.write);
+	in->failed |= !is_sound || entry.kind > APPLY_WRITE_OWED;
+	return entry;
+}
