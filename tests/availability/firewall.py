@@ -21,7 +21,8 @@ def view_of_n3(c):
     with connect(c, 2) as r:
         wait_for('a stranded node', lambda: r('ROLE')[0] == b'slave', PATIENCE)
         host, port = r('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'kvd-single')
-        return (host.decode(), int(port)), [(row[3].decode(), int(row[5])) for row in r('SENTINEL', 'REPLICAS', 'kvd')]
+        members = [(row[3].decode(), int(row[5])) for row in r('SENTINEL', 'REPLICAS', 'kvd')]
+        return (host.decode(), int(port)), members
 
 
 def failures_of_n3(c):
@@ -36,7 +37,8 @@ def a_node_behind_a_firewall_names_a_member_of_the_other_side(c):
     for verdict in 'reject', 'reject with tcp reset':
         before = failures_of_n3(c)
         rules = f'tcp dport {{ {ports} }} {verdict}; tcp sport {{ {ports} }} tcp flags & rst == 0 {verdict}'
-        subprocess.run([NFT, 'table ip wall { chain in { type filter hook input priority 0; %s; }; }' % rules], check=True)
+        subprocess.run([NFT, 'table ip wall { chain in { type filter hook input priority 0; %s; }; }' % rules],
+                       check=True)
         try:
             wait_for('refused connections', lambda: failures_of_n3(c) >= before + 12, PATIENCE)
             equal(view_of_n3(c), (addresses(c)[0], addresses(c)))

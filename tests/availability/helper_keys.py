@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With two of five nodes down, large collections, large deletions and watches need a quorum only of the keys that they name.
+"""With two of five nodes down, large collections, deletions and watches need a quorum only of their own keys.
 
 usage: helper_keys.py KVCTL KVD      (TAP on stdout)
 """
@@ -54,7 +54,8 @@ def begin_the_outage(c):
             wait_for('a flush', lambda: root_size(c, key) < ROOT_SIZE_MAX)
         equal(r('RENAME', c.bad, c.good[1]), '+OK')
     with open(c.path('events'), 'wb') as out, open(c.path('talk'), 'wb') as talk:
-        c.watch = subprocess.Popen([c.kvctl, 'watch', 'job/', '-o', 'jsonl'], env=c.environment, stdout=out, stderr=talk)
+        c.watch = subprocess.Popen([c.kvctl, 'watch', 'job/', '-o', 'jsonl'], env=c.environment,
+                                   stdout=out, stderr=talk)
     wait_for('the watch', lambda: lines_of(c.path('talk')))
     lose_two_of_five(c)
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """With two of five nodes down, a recipe needs a quorum only of the key that its caller has named.
 
-Each test picks a key that keeps its quorum, while the name that release 0.11.0 gives to its helper key loses it. Writes to those
-names stand for clients of that release.
+Each test picks a key that keeps its quorum, while the name that release 0.11.0 gives to its helper key loses it.
+Writes to those names stand for clients of that release.
 
 usage: recipes_outage.py KVCTL KVD DRIVER      (TAP on stdout)
 """
@@ -105,7 +105,8 @@ def waiters_get_a_lock_in_order_although_its_queue_has_no_quorum(c):
     claim(holder.stdout.readline(), '!=', '')
     others = []
     for name in 'abc':
-        others.append(c.spawn(c.kvctl, 'lock', key, '--ttl', '60s', '--', 'sh', '-c', f'echo {name} >> "$0"', c.path(key)))
+        others.append(c.spawn(c.kvctl, 'lock', key, '--ttl', '60s',
+                              '--', 'sh', '-c', f'echo {name} >> "$0"', c.path(key)))
         wait_for('it to join', lambda: waiters() == len(others))
     holder.terminate()
     equal([waiter.wait(stretched(PATIENCE)) for waiter in others], [0] * 3)
@@ -147,7 +148,7 @@ def a_saga_waits_for_the_lease_if_the_last_release_may_be_running_it(c):
 def a_worker_without_the_old_lease_bars_the_last_release(c):
     name, = sagas(c, 'barred{}', 1)
     record = f'kv-saga/{name}/state/id'
-    worker = c.begin('saga-direct', name, stop_step=7)  # the start, two reads, two leases, the claim, and the action
+    worker = c.begin('saga-direct', name, stop_step=7)  # after the start, two reads, two leases and the claim
     wait_for('the claim', lambda: b'in use by a newer release' in c.must('get', record, *IN_BUCKET))
     shown = c.json('saga', 'show', name, 'id', '--bucket', BUCKET)
     equal((shown['step'], shown['worker'].split(':')[-1]), ('a', str(worker.pid)))

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Large collections that have lost pages, or whose pages are of different ages: errors, copies and the repair.
 
-The main cluster is formed at the feature level of release 0.11.0, so that its pages are spread over all partitions, and can be lost apart
-from their roots.
+The main cluster is formed at the feature level of release 0.11.0, so that its pages are spread over all
+partitions, and can be lost apart from their roots.
 
 usage: lost_pages.py KVCTL KVD KVD_BEFORE      (TAP on stdout)
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An operator can find keys: the numbers of new buckets, sizes in listings and in explain, and the bucket of the Redis port.
+"""An operator can find keys: numbers of new buckets, sizes in listings and in explain, and the Redis bucket.
 
 usage: finding.py KVCTL KVD      (TAP on stdout)
 """
@@ -35,7 +35,8 @@ def a_listing_of_keys_has_their_types_and_sizes(c):
             c.must('put', key, '-', '--bucket', bucket, stdin=b'x' * size)
 
         def check(*level):
-            rows = {row['key']: (row['type'], row['size']) for row in c.json('scan', '--keys-only', '--bucket', bucket, *level)}
+            listed = c.json('scan', '--keys-only', '--bucket', bucket, *level)
+            rows = {row['key']: (row['type'], row['size']) for row in listed}
             equal({key: rows[key] for key in STRINGS}, {key: ('string', size) for key, size in STRINGS.items()})
             equal((rows['large/hash'][0], rows['small/set'][0]), ('hash', 'set'))
             claim(0.9 * HASH_SIZE, '<', rows['large/hash'][1], '<', 1.2 * HASH_SIZE)
@@ -61,19 +62,21 @@ def only_a_person_is_told_that_the_redis_bucket_has_the_key(c):
     def talk_at_terminal(*words):
         ours, theirs = or_skip(pty.openpty)
         with open(ours, 'rb', buffering=0) as terminal:
-            code = subprocess.run([c.kvctl, 'get', *words], env=c.environment, stderr=theirs, check=False).returncode
+            code = subprocess.run([c.kvctl, 'get', *words], env=c.environment, stderr=theirs).returncode
             os.write(theirs, b'end\n')
             os.close(theirs)
             equal(code, 3)
             return b''.join(iter(terminal.readline, b'end\r\n')).decode()
     contains(talk_at_terminal('session'), 'add --bucket redis')
-    for talk in talk_at_terminal('nowhere'), talk_at_terminal('session', '--bucket', 'b0'), c.run('get', 'session')[2]:
+    piped = c.run('get', 'session')[2]
+    for talk in talk_at_terminal('nowhere'), talk_at_terminal('session', '--bucket', 'b0'), piped:
         claim('--bucket', 'not in', talk)
 
 
 def main(kvctl, kvd):
     with cluster(kvctl, kvd) as c:
-        return run_tests([every_new_bucket_has_a_number_that_fits_an_int, a_listing_of_keys_has_their_types_and_sizes,
+        return run_tests([every_new_bucket_has_a_number_that_fits_an_int,
+                          a_listing_of_keys_has_their_types_and_sizes,
                           explain_gives_the_size_of_a_large_collection_and_no_warning,
                           only_a_person_is_told_that_the_redis_bucket_has_the_key], c)
 
