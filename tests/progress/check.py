@@ -19,7 +19,7 @@ import judge
 import scenarios
 from world import World, keep_logs, stay_on_this_processor
 
-DEFAULT_CASES = '*', '1-12', '14-18'  # 13 needs the parts of a transaction on the replicas of its keys
+DEFAULT_CASES = '*', '1-18'
 
 
 def parse_arguments():

@@ -227,7 +227,11 @@ NAMED['conditions_keep_their_order'] = Scenario(
 MINORITY = Scenario(nodes=5, fault='kill', victim=1, victims=2, fault_at_ms=200, fault_ms=FOR_EVER_MS, clients=2,
                     keys=60, spared_pct=100, requests=150, burst=3, period_ms=20)
 NAMED.update({
-    'minority_transfers': MINORITY._replace(mix='transfer,audit,add', warm=0),
+    'minority_transfers': MINORITY._replace(mix='transfer,audit,journal', hot_keys=4, burst=10, period_ms=60,
+                                            warm=0),
+    'minority_parts': MINORITY._replace(mix='payroll,census', width=140, keys=1400, requests=16, burst=1,
+                                        period_ms=60),
+    'minority_port': MINORITY._replace(mix=f'{PORT},{PORT_TRANSACTIONS}'),
     'minority_recipes': MINORITY._replace(mix=RECIPES, requests=60, period_ms=50),
     'minority_leaves_room_in_the_window': MINORITY._replace(mix='add,get', fault='freeze', fault_at_ms=0, clients=1,
                                                             spared_pct=0, keys=400, requests=400, burst=10,
