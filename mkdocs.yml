@@ -48,6 +48,7 @@ nav:
       - guide/recovery.md
   - What to expect:
       - reference/guarantees.md
+      - reference/levels.md
       - reference/limits.md
       - reference/benchmarks.md
       - reference/comparison.md

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Turns the requests of disruption.py into figures, and those into a table, a plot and the README's headline."""
+"""Turns the requests of disruption.py into figures, and those into a table and a plot."""
 
 import math
 from pathlib import Path
@@ -15,7 +15,7 @@ SLOW_MS = 100
 
 COLUMNS = {'library': 'kvd, library', 'port': 'kvd, Redis client of another node',
            'own_port': 'kvd, Redis client of that node', 'leader': "etcd's leader", 'follower': "etcd's follower"}
-HEADLINE_FAULTS = ['kill', 'freeze', 'loss', 'delay']
+PLOTTED_FAULTS = ['kill', 'freeze', 'loss', 'delay']
 
 # Of the plot, in pixels. Its scale is logarithmic, from 1 ms on.
 PANEL_WIDTH, PANEL_HEIGHT, GAP, MARGIN, TITLE_HEIGHT = 220, 88, 16, 56, 24
@@ -76,13 +76,6 @@ def section(outcomes: Outcomes) -> str:
             f'The plot shows the slowest request of every {1000 // POINTS_PER_SECOND} ms, with the fault shaded.\n')
 
 
-def headline(outcomes: Outcomes) -> str:
-    return ('\nThis is the slowest request while [one node is in trouble]'
-            f'(docs/reference/benchmarks.md#one-node-in-trouble). "Slow" is the share above {SLOW_MS} ms. '
-            "All clients retry, and etcd's use only its healthy members:\n\n"
-            + table({fault: outcomes[fault] for fault in HEADLINE_FAULTS}))
-
-
 def x_of(second: float) -> float:
     return round(PANEL_WIDTH * (second - FIRST_SECOND) / (LAST_SECOND - FIRST_SECOND), 1)
 
@@ -107,12 +100,12 @@ def panel(left: int, top: int, timeline_ms: list[float]) -> str:
 
 
 def plot(outcomes: Outcomes) -> str:
-    """An SVG with a panel for each fault of the headline and each column."""
+    """An SVG with a panel for each of PLOTTED_FAULTS and each column."""
     lefts = {name: MARGIN + i * (PANEL_WIDTH + GAP) for i, name in enumerate(COLUMNS)}
     parts = [label(left + PANEL_WIDTH / 2, GAP, COLUMNS[name], weight='bold') for name, left in lefts.items()]
 
     top = TITLE_HEIGHT
-    for fault in HEADLINE_FAULTS:
+    for fault in PLOTTED_FAULTS:
         parts.append(label(MARGIN, top + GAP, f'The node {FAULTS[fault].title.lower()}', 'start'))
         top += TITLE_HEIGHT
         parts += [label(MARGIN - 6, top + y_of(10 ** decade) + 4, text, 'end')

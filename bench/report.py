@@ -3,7 +3,8 @@
 
 That file has the last run of each part of the page: its rows, and the commit and the machine that they are from.
 Most rows have figures for each side, such as kvd, a peer that fsyncs every write, and the same with its default.
-A ratio is always between sides of one part, which took turns. A side that was not measured shows as a dash.
+A ratio is always between sides of one part, which took turns. A side that was not measured shows as a dash,
+and a row that was not is left out.
 """
 
 import json
@@ -87,7 +88,8 @@ def etcd(rows: Rows) -> str:
 
 def port(rows: Rows) -> str:
     return table(['Workload', *COST_HEADS, 'Ratio, `WAITAOF`', *RATIO_HEADS.values()],
-                 [[title, *cost(rows[name]['kvd']), ratio('waitaof', rows[name]), *ratios(rows[name])] for name, title in PORT.items()])
+                 [[title, *cost(rows[name]['kvd']), ratio('waitaof', rows[name]), *ratios(rows[name])]
+                  for name, title in PORT.items() if name in rows])
 
 
 def large_hash(rows: Rows) -> str:
@@ -100,14 +102,15 @@ def kvrocks(rows: Rows) -> str:
 
 def others(rows: Rows) -> str:
     return table(['Workload', 'Baseline', 'Keys', *COST_HEADS, 'Ratio'],
-                 [[*titles, f'{rows[name]["keys"]:,}', *cost(rows[name]['kvd']), ratio('peer', rows[name])] for name, titles in OTHERS.items()],
+                 [[*titles, f'{rows[name]["keys"]:,}', *cost(rows[name]['kvd']), ratio('peer', rows[name])]
+                  for name, titles in OTHERS.items() if name in rows],
                  text_columns=2)
 
 
 def applications(rows: Rows) -> str:
     return table(['Operation', 'CPU µs', 'Operations/s', 'Bytes', *RATIO_HEADS.values()],
                  [[title, *(number(rows[name]['kvd'][field]) for field in ('cpu_us', 'ops', 'bytes')), *ratios(rows[name])]
-                  for name, title in APPLICATIONS.items()])
+                  for name, title in APPLICATIONS.items() if name in rows])
 
 
 def growth(rows: Rows) -> str:
@@ -150,27 +153,18 @@ def section(name: str, part: Part | None) -> str:
 
 
 def headlines(parts: dict[str, Part]) -> str:
-    beside_etcd, other, at_port, jobs, fields = (parts[name]['rows'] for name in ('etcd', 'others', 'port', 'applications', 'hash'))
+    mix, at_port, jobs = parts['etcd']['rows']['mix_50'], parts['port']['rows'], parts['failover']['rows']
+    etcd_name, port_name, jobs_name = (parts[name]['about']['peers'][0] for name in ('etcd', 'port', 'failover'))
+    cached, uncached = (ratio('etcd', mix, side=side) for side in ('cached', 'uncached'))
+    get, put = (ratio('default', at_port[name]) for name in ('get', 'put'))
+    ours, theirs = (f'{jobs[name]["lost"]:,} of {jobs[name]["accepted"]:,}' for name in ('kvd', 'redis'))
 
-    def peer(name: str, setup: str) -> str:
-        return f'{parts[name]["about"]["peers"][0]}, {setup}'
-
-    def beyond_and_within(name: str) -> str:
-        return '{} ({})'.format(*(ratio('etcd', beside_etcd[name], side=side) for side in ('uncached', 'cached')))
-
-    # etcd fsyncs every write by default.
-    return table(['Request', 'Peer', *RATIO_HEADS.values()], [
-        ['Strong gets with 50% puts, 1 KB, beyond the caches (within them)', peer('etcd', 'three members'), beyond_and_within('mix_50'), 'The same'],
-        ['With 5% puts', 'The same', beyond_and_within('mix_5'), 'The same'],
-        ['Strong scan of 100 keys', peer('others', 'three members'), ratio('peer', other['scans']), 'The same'],
-        ['Transaction of two puts', 'The same', ratio('peer', other['transactions']), 'The same'],
-        ['`GET` of 1 KB', peer('port', 'two asynchronous replicas'), *ratios(at_port['get'])],
-        ['`SET` of 1 KB', 'The same', *ratios(at_port['put'])],
-        ['`SET` of 1 KB, 16 pipelined', 'The same', *ratios(at_port['put_16'])],
-        ['`SET` of 1 KB, durable on two of three', 'The same, with `WAITAOF 1 1`', ratio('waitaof', at_port['put']), '-'],
-        ['A BullMQ job, added and completed, 32 at a time', peer('applications', 'two asynchronous replicas'), *ratios(jobs['add'], jobs['work'])],
-        [f'`HSET` among {parts["hash"]["about"]["note"]}', peer('hash', 'one server'), *ratios(fields['HSET'])],
-    ], text_columns=2)
+    return (f'- Gets with 50% puts of 1 KB take **{cached} times the CPU of {etcd_name}**, '
+            f"or {uncached} times beyond kvd's caches. Both fsync each write on a quorum.\n"
+            f'- A `GET` of 1 KB takes {get} times and a `SET` **{put} times the CPU of {port_name}**, '
+            'which has two asynchronous replicas and by default fsyncs nothing.\n'
+            f"- When a queue's server was cut off for 10 s and then killed, **kvd lost {ours} acknowledged jobs**. "
+            f'{jobs_name} with Sentinel, whose worst case this is, lost {theirs}.\n')
 
 
 def filled(path: Path, texts: dict[str, str]) -> str:
@@ -186,13 +180,12 @@ def filled(path: Path, texts: dict[str, str]) -> str:
 def made() -> dict[Path, str]:
     """What the documents are with the saved results."""
     parts = json.loads(RESULTS.read_text())
-    faults, plots = failover(parts['failover']['rows']), {}
+    plots = {}
     if 'disruption' in parts:
-        faults += disruption_report.headline(parts['disruption']['rows'])
         plots[disruption_report.PLOT] = disruption_report.plot(parts['disruption']['rows'])
 
     return {DOCUMENT: filled(DOCUMENT, {name: section(name, parts.get(name)) for name in PARTS}),
-            README: filled(README, {'headlines': headlines(parts), 'failover': faults}), **plots}
+            README: filled(README, {'headlines': headlines(parts)}), **plots}
 
 
 def write() -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How Redis clients choose a level, and what works on the last node of three: the table in docs/guide/concepts.md.
+"""How Redis clients choose a level, and what works on the last node of three: the table in docs/reference/levels.md.
 
 usage: last_node.py KVCTL KVD      (TAP on stdout)
 """
@@ -100,8 +100,8 @@ def check_redis(c, words, bucket, works):
 
 
 def the_table_of_the_manual_holds(c):
-    with open(os.path.join(os.path.dirname(__file__), '../../docs/guide/concepts.md'), encoding='utf-8') as file:
-        lines = file.read().split('### On the last node')[1].split('\n#')[0].splitlines()
+    with open(os.path.join(os.path.dirname(__file__), '../../docs/reference/levels.md'), encoding='utf-8') as file:
+        lines = file.read().split('## On the last node')[1].split('\n#')[0].splitlines()
     rows = [[cell.strip(' `') for cell in line.split('|')[2:-1]] for line in lines if line.startswith('|')][2:]
     claim(len(rows), '>', 10)
     leave_one_node(c)

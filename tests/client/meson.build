@@ -21,7 +21,7 @@ levels_driver = executable('levels_driver', 'levels_driver.c', dependencies: cli
 python_tests += {
   'default_level': {'args': [files('default_level.py'), kvctl, kvd, levels_driver]},
   'event_loop': {'args': [files('event_loop.py'), kvctl, kvd, event_loop]},
-  'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/guide/concepts.md')],
+  'levels': {'args': [files('levels.py'), kvctl, kvd, levels_driver, files('../../docs/reference/levels.md')],
     'is_parallel': false, 'priority': -1}, # its five clusters take each other for dead beside other work
   'recipes': {'args': [files('recipes.py'), kvctl, kvd, recipes_programs], 'suite': ['cli', 'slow']},
   'local_quorums': {'args': [files('local_quorums.py'), kvctl, kvd, levels_driver]},

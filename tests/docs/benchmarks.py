@@ -33,7 +33,7 @@ def a_disruption_shows_in_the_table_and_the_plot():
     outcomes = {fault: dict.fromkeys(shown.COLUMNS, figures) for fault in shown.FAULTS}
     line = '| Is killed | 1,000 ms; 25% slow; 1 failed |'
     curves = [curve.get('points') for curve in ElementTree.fromstring(shown.plot(outcomes)).findall('.//{*}polyline')]
-    return line in shown.section(outcomes) and line in shown.headline(outcomes) and curves == ['2.2,28.6 19.8,22.0 68.2,66.0'] * 20
+    return line in shown.section(outcomes) and curves == ['2.2,28.6 19.8,22.0 68.2,66.0'] * 20
 
 
 def main(root):
