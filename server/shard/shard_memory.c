@@ -4,6 +4,7 @@
 #if __has_include(<jemalloc/jemalloc.h>)
 #include <jemalloc/jemalloc.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/mman.h>
 
@@ -21,6 +22,8 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 static extent_hooks_t *usual; /* jemalloc's own; NULL: there is none */
 static extent_hooks_t hooks;  /* for memory of shards */
 
+static _Atomic bool returns_all; /* freed memory is not kept */
+
 /** Obtains SIZE bytes of address space from the kernel, as jemalloc(3) says of extent_alloc_t. */
 static void *obtain(extent_hooks_t *unused, void *address, size_t size, size_t alignment, bool *zero, bool *commit,
 		    unsigned arena)
@@ -36,12 +39,14 @@ static void *obtain(extent_hooks_t *unused, void *address, size_t size, size_t a
 
 /**
  * Gives back LENGTH bytes at OFFSET that were freed, unless they are few: a huge page is broken by that, and what is left of it has small ones.
+ * jemalloc offers each piece only once. Without a delay it does so before the piece has merged with its neighbours, so all must go then.
  */
 static bool give_back(extent_hooks_t *unused, void *address, size_t size, size_t offset, size_t length,
 		      unsigned arena)
 {
 	(void)unused;
-	return length < WORTH_BREAKING || usual->purge_forced(usual, address, size, offset, length, arena);
+	bool is_kept = length < WORTH_BREAKING && !atomic_load_explicit(&returns_all, memory_order_relaxed);
+	return is_kept || usual->purge_forced(usual, address, size, offset, length, arena);
 }
 
 static void find_usual(void)
@@ -78,6 +83,8 @@ void shard_memory_keep_freed(bool keeps)
 		return;
 	if (keeps && mallctl("opt.dirty_decay_ms", &delay_ms, &delay_size, NULL, 0) != 0)
 		return;
+
+	atomic_store_explicit(&returns_all, !keeps, memory_order_relaxed);
 
 	/* That fails for an arena that no thread has used yet, which has nothing to return. */
 	for (unsigned arena = 0; arena < count; arena++) {
