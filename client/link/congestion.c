@@ -44,3 +44,9 @@ void congestion_warn(struct congestion *c, usec_t sent_us, usec_t now_us)
 	uint32_t in_use = MIN(eighths_of(c), 8 * c->used);
 	c->eighths = MAX(in_use * 3 / 4, 8u);
 }
+
+void congestion_refuse(struct congestion *c, size_t size)
+{
+	uint32_t eighths = eighths_of(c);
+	c->eighths = MAX(eighths - MIN(eighths, 8 * cost_of(size)), 8u);
+}

@@ -7,6 +7,9 @@
  * each round trip while it is what holds requests back. A reply that reports a backlog, or KV_OVERLOADED, shrinks it by
  * a quarter, once a round trip. After that it grows by an eighth each round trip.
  *
+ * That is too slow for hundreds of clients that start at once. So each request that the node had no time for also takes its own place
+ * out of the window, which after one round trip holds only what was served.
+ *
  * A request counts as one unit, and a large one as several. No clock and no errors. One thread.
  */
 #ifndef KV_CLIENT_CONGESTION_H
@@ -38,6 +41,9 @@ void congestion_grow(struct congestion *c, size_t size, usec_t now_us);
 
 /** The reply to an operation sent at SENT_US says that the node has a backlog. */
 void congestion_warn(struct congestion *c, usec_t sent_us, usec_t now_us);
+
+/** The node has had no time for an operation with a value of SIZE bytes. */
+void congestion_refuse(struct congestion *c, size_t size);
 
 /**
  * Requests still grow too old while they wait for the window. The node then counts as overloaded although it reports

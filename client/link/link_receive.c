@@ -39,6 +39,10 @@ static void link_note_load(struct link *link, const struct link_try *t, const st
 		latency_add(&link->operation_latency, now_us - t->sent_us);
 		link_survey_operation(link, now_us);
 	}
+
+	if (result->status == KV_OVERLOADED)
+		congestion_refuse(&link->congestion, t->msg->request.value.size);
+
 	if (reports_backlog(link, result))
 		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)

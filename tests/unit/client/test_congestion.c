@@ -67,12 +67,24 @@ static void late_warnings_leave_the_window_of_an_idle_link_alone(void **state)
 	assert_int_equal(round_trip(&c, 0, false), CONGESTION_WINDOW_FIRST);
 }
 
+static void each_refusal_takes_its_place_out_of_the_window(void **state)
+{
+	struct congestion c = {0};
+	for (int i = 0; i < 12; i++)
+		congestion_refuse(&c, 100);
+	assert_int_equal(round_trip(&c, 100, true), CONGESTION_WINDOW_FIRST - 12);
+
+	congestion_refuse(&c, 16 << 20);
+	assert_int_equal(round_trip(&c, 100, true), 1);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_window_doubles_each_round_trip),
 		cmocka_unit_test(late_warnings_leave_the_window_of_an_idle_link_alone),
 		cmocka_unit_test(warnings_shrink_it_once_a_round_trip_down_to_one_request),
+		cmocka_unit_test(each_refusal_takes_its_place_out_of_the_window),
 		cmocka_unit_test(after_a_warning_it_grows_slowly_for_a_while),
 	};
 	return test_run("congestion", tests);
