@@ -562,6 +562,7 @@ struct core_memory node_core_memory(const struct node_core *core)
 		.operations = core->op_bytes,
 		.transactions = core->txns->bytes + core->txns->page_bytes + core->lock_table->bytes,
 		.writes = core->write_bytes + slots->parked_bytes,
+		.polls = feed_memory(core),
 		.history = slots->count * SLOT_SIZE_ESTIMATE + slots->memory_bytes + core->rescues->bytes +
 			   core->turns->bytes,
 	};

@@ -103,7 +103,7 @@ bool node_core_holds(const struct node_core *core, uint16_t partition);
 
 /** What the core holds besides its caches, in bytes. The host charges it, and core_config.has_room answers by it. */
 struct core_memory {
-	size_t operations, transactions, writes, history;
+	size_t operations, transactions, writes, polls, history;
 };
 
 struct core_memory node_core_memory(const struct node_core *core);

@@ -86,3 +86,9 @@ size_t transport_unacked_size(const struct transport *t)
 	int size = 0;
 	return ioctl(t->fd, TIOCOUTQ, &size) == 0 ? (size_t)size : 0;
 }
+
+size_t transport_unread_size(const struct transport *t)
+{
+	int size = 0;
+	return ioctl(t->fd, FIONREAD, &size) == 0 ? (size_t)size : 0;
+}

@@ -78,4 +78,7 @@ static inline void transport_close(struct transport *t)
 /** The bytes in the socket that the other side has not acknowledged; 0 if that is unknown. Asks the kernel. */
 size_t transport_unacked_size(const struct transport *t);
 
+/** The same for the bytes that have arrived and have not been read. */
+size_t transport_unread_size(const struct transport *t);
+
 #endif

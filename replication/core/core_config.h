@@ -30,6 +30,7 @@ enum core_use {
 	USE_LOCK_WAIT, /* a write's value, while it waits for a lock whose holder may need USE_OPERATION */
 	USE_PAGES,     /* all that one command holds of collections */
 	USE_STORE,     /* a value for the disk */
+	USE_POLL,      /* a watch or a wait, which stays as long as its client likes */
 	USE_HISTORY,   /* what replicas remember of recent writes */
 };
 

@@ -45,6 +45,12 @@ void feed_set_map(struct node_core *core);
 void feed_set_catalog(struct node_core *core);
 void feed_tick(struct node_core *core);
 
+/** The bytes of all watches and waits. */
+static inline size_t feed_memory(const struct node_core *core)
+{
+	return core->feed->watches.bytes + core->feed->watches.dirty_bytes + core->feed->waits.bytes;
+}
+
 /** Fills the gauges. */
 void feed_stats(const struct node_core *core, struct core_stats *ret);
 

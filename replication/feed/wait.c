@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "replication/core/actions.h"
+#include "replication/core/room.h"
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
 #include "replication/peers/detector.h"
@@ -15,6 +16,13 @@ struct wait_origin {
 	uint64_t client, id;
 	node_id from;
 	uint32_t shard;
+};
+
+/** Thousands of waits may be parked on one large value, which each has read by itself. They share one copy. */
+struct wait_value {
+	struct hmap_node node;
+	struct blob *blob;
+	uint32_t refs;
 };
 
 struct feed_wait {
@@ -37,7 +45,62 @@ struct feed_wait {
 	bool keys_only;   /* the value is left out */
 	bool has_result;
 	struct key_result result; /* of the last read that succeeded; owns its value */
+	struct wait_value *value; /* which counts that value while the wait is parked; or NULL */
 };
+
+static const char crowded_text[] =
+	"too many requests are waiting on this node; use another node, or raise limits.memory";
+
+static size_t wait_size(size_t key_size) { return sizeof(struct feed_wait) + key_size; }
+
+static void unshare_value(struct waits *all, struct feed_wait *w)
+{
+	struct wait_value *v = TAKE_PTR(w->value);
+	if (!v || --v->refs > 0)
+		return;
+
+	all->bytes -= sizeof *v + v->blob->size;
+	hmap_remove(&all->values, &v->node);
+	blob_unref(v->blob);
+	free(v);
+}
+
+static struct wait_value *find_value(const struct waits *all, const struct key_result *r)
+{
+	for (struct hmap_node *n = hmap_first_same(&all->values, r->value_hash); n; n = hmap_next_same(n)) {
+		struct wait_value *v = container_of(n, struct wait_value, node);
+		if (v->blob == r->value || slice_equal(blob_slice(v->blob), blob_slice(r->value)))
+			return v;
+	}
+	return NULL;
+}
+
+/** False if there is no memory to park W with the value of its result. */
+static bool share_value(struct node_core *core, struct feed_wait *w)
+{
+	struct waits *all = &core->feed->waits;
+	struct key_result *r = &w->result;
+	KV_ASSERT(!w->value);
+	if (!r->value)
+		return true;
+
+	struct wait_value *v = find_value(all, r);
+	if (!v && !core_has_room(core, USE_POLL, sizeof *v + r->value->size))
+		return false;
+
+	if (!v) {
+		v = xmalloc(sizeof *v);
+		*v = (struct wait_value){.blob = blob_ref(r->value)};
+		hmap_add(&all->values, &v->node, r->value_hash);
+		all->bytes += sizeof *v + v->blob->size;
+	}
+
+	v->refs++;
+	w->value = v;
+	blob_unref(r->value);
+	r->value = blob_ref(v->blob);
+	return true;
+}
 
 void waits_init(struct node_core *core) { ilist_init(&core->feed->waits.due); }
 
@@ -51,6 +114,8 @@ static void wait_free(struct node_core *core, struct feed_wait *w)
 	key_read_cancel(&w->reader);
 	recheck_cancel(&w->recheck);
 	call_cancel(core, &w->relay);
+	unshare_value(all, w);
+	all->bytes -= wait_size(w->key->size);
 	blob_unref(w->result.value);
 	blob_unref(w->key);
 	free(w);
@@ -71,7 +136,9 @@ static void end_all(struct node_core *core, void (*end)(struct node_core *core, 
 void waits_release(struct node_core *core)
 {
 	end_all(core, wait_free);
+	KV_ASSERT(core->feed->waits.bytes == 0);
 	hmap_release(&core->feed->waits.by_key);
+	hmap_release(&core->feed->waits.values);
 }
 
 static void reply(struct node_core *core, const struct wait_origin *to, const struct key_result *r,
@@ -146,17 +213,24 @@ static void take_result(struct node_core *core, struct feed_wait *w, const struc
 {
 	w->failed = !key_result_is_known(r);
 	if (w->failed) {
-		pause_us = FEED_REST_US;
-	} else {
-		blob_unref(w->result.value);
-		w->result = *r;
-		w->result.value = r->value && !w->keys_only ? blob_ref(r->value) : NULL;
-		w->has_result = true;
+		rest(core, w, FEED_REST_US);
+		return;
 	}
-	if (!w->failed && is_news(w, r))
+
+	unshare_value(&core->feed->waits, w);
+	blob_unref(w->result.value);
+	w->result = *r;
+	w->result.value = r->value && !w->keys_only ? blob_ref(r->value) : NULL;
+	w->has_result = true;
+
+	if (is_news(w, r)) {
 		finish(core, w);
-	else
+	} else if (share_value(core, w)) {
 		rest(core, w, pause_us);
+	} else {
+		reply(core, &w->origin, &(struct key_result){.status = KV_OVERLOADED}, crowded_text);
+		wait_free(core, w);
+	}
 }
 
 static void on_read(struct node_core *core, struct key_reader *reader, const struct key_result *result)
@@ -249,13 +323,15 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 	struct waits *all = &core->feed->waits;
 	const struct msg_request *r = &m->request;
 	struct wait_origin origin = {.client = client, .id = m->id, .from = from, .shard = m->shard};
-	const char *text = "too many requests are waiting on this node; use another node";
+	const char *text = crowded_text;
 	enum kv_status status = feed_admit(core, r->bucket, &text);
 	if (status == KV_OK && txn_record_is(r->bucket, r->key)) {
 		status = KV_REFUSED;
 		text = FEED_RESERVED_TEXT;
 	}
-	struct blob *key = status == KV_OK && all->by_key.count < WAITS_MAX ? blob_new(r->key) : NULL;
+
+	bool has_room = all->by_key.count < WAITS_MAX && core_has_room(core, USE_POLL, wait_size(r->key.size));
+	struct blob *key = status == KV_OK && has_room ? blob_new(r->key) : NULL;
 	if (!key) {
 		reply(core, &origin, &(struct key_result){.status = status == KV_OK ? KV_OVERLOADED : status},
 		      text);
@@ -269,6 +345,7 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 				.keys_only = r->range.keys_only,
 				.deadline_us = feed_deadline_us(r, arrived_us),
 				.arrived_us = arrived_us};
+	all->bytes += wait_size(key->size);
 	hmap_add(&all->by_key, &w->node, hash64_seeded(r->key, r->bucket));
 	feed_update_hook(core);
 	make_due(core, w);

@@ -14,10 +14,12 @@
 #include "replication/core/call.h"
 #include "replication/feed/note.h"
 
-/** All private, but for by_key.count. */
+/** All private, but for by_key.count and bytes. */
 struct waits {
 	struct hmap by_key;
+	struct hmap values; /* that they would reply with, by their hash */
 	struct ilist due;
+	size_t bytes; /* of the waits and of those values */
 };
 
 void waits_init(struct node_core *core);

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/key_place.h"
 #include "base/mutant.h"
+#include "replication/core/room.h"
 #include "replication/feed/watch_inside.h"
 #include "replication/model/intent.h"
 #include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/isolation.h"
 
+#define WATCH_POSITIONS_SIZE 256u
 #define WATCH_STRAGGLERS_MAX 2u                    /* running reads that a page drops after WATCH_GATHER_US */
 #define WATCH_GATHER_BUSY_US (200 * USEC_PER_MSEC) /* it waits so long for more of them */
 #define WATCH_GATHER_TRIPS   4u /* further, after reads were dropped: for the rest of such a read, and the next */
@@ -102,6 +104,12 @@ static struct watch *find(const struct node_core *core, uint64_t id)
 	return node ? container_of(node, struct watch, node) : NULL; /* hash_u64 is a permutation */
 }
 
+/** Its group may be shared, but it also has positions in the journals of some nodes. */
+static size_t watch_size(struct slice prefix)
+{
+	return sizeof(struct watch) + sizeof(struct watch_group) + prefix.size + WATCH_POSITIONS_SIZE;
+}
+
 static struct watch *watch_new(struct node_core *core, struct follow *f, const struct msg_request *r)
 {
 	struct watches *all = &core->feed->watches;
@@ -122,6 +130,7 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 	hmap_add(&all->by_id, &w->node, hash_u64(w->id));
 	ilist_push_back(&f->watches, &w->follow_link);
 	join_group(core, w, r->prefix);
+	all->bytes += watch_size(r->prefix);
 	if (!all->given)
 		all->given = xcalloc(WATCH_GIVEN_MAX, sizeof *all->given);
 	if (w->mark && !all->newest)
@@ -145,6 +154,7 @@ static void watch_free(struct node_core *core, struct watch *w)
 	struct watches *all = &core->feed->watches;
 	forget_all(core, w);
 	archive_mark_free(core, w);
+	all->bytes -= watch_size(watch_prefix(w));
 	leave_group(core, w);
 	ilist_remove(&w->follow_link);
 	if (ilink_is_linked(&w->due_link))
@@ -162,7 +172,7 @@ void watches_release(struct node_core *core)
 		next = hmap_next(&all->by_id, node);
 		watch_free(core, container_of(node, struct watch, node));
 	}
-	KV_ASSERT(all->dirty_bytes == 0 && all->groups.count == 0 && all->list_turns == 0);
+	KV_ASSERT(all->bytes == 0 && all->dirty_bytes == 0 && all->groups.count == 0 && all->list_turns == 0);
 	hmap_release(&all->by_id);
 	hmap_release(&all->groups);
 	hmap_release(&all->dirty);
@@ -444,7 +454,10 @@ static struct watch *watch_for(struct node_core *core, const struct msg_request 
 		return w;
 	if (w)
 		watch_free(core, w);
-	struct follow *f = core->feed->watches.by_id.count < WATCHES_MAX ? follow_open(core, bucket_of(r)) : NULL;
+
+	bool has_room = core->feed->watches.by_id.count < WATCHES_MAX &&
+			core_has_room(core, USE_POLL, watch_size(r->prefix));
+	struct follow *f = has_room ? follow_open(core, bucket_of(r)) : NULL;
 	if (!f)
 		return NULL;
 	w = watch_new(core, f, r);
@@ -462,7 +475,9 @@ void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, u
 	struct watch *w = status == KV_OK ? watch_for(core, r, &c) : NULL;
 	if (!w) {
 		watch_refuse(core, client, m->id, status == KV_OK ? KV_OVERLOADED : status,
-			     status == KV_OK ? "this node serves too many watches; use another node" : text);
+			     status == KV_OK
+				     ? "this node serves too many watches; use another node, or raise limits.memory"
+				     : text);
 		return;
 	}
 	w->poll = (struct poll){

@@ -21,6 +21,7 @@ struct watches {
 	struct hmap by_id;
 	struct hmap groups; /* watches of the same prefix */
 	struct hmap dirty;  /* by watch and key */
+	size_t bytes;       /* of the watches themselves */
 	size_t dirty_bytes;
 	struct ilist due;
 	struct ilist list_line; /* watches that wait for a turn to list a page */

@@ -26,7 +26,7 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	call_cancel(core, &txn->delegation);
 	timer_cancel(core, &txn->deadline);
 	core->txns->count--;
-	core->txns->bytes -= txn->size + txn->reserved_size + txn->steps.found_size;
+	core->txns->bytes -= txn->size + txn->state_size + txn->reserved_size + txn->steps.found_size;
 	ilist_remove(&txn->link);
 	steps_release(&txn->steps);
 	buf_release(&txn->results);
@@ -310,7 +310,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 		txn->bound = MAX(txn->bound, bound);
 	}
 	txn->size = txn_size(&r->txn);
-	core->txns->bytes += txn->size;
+	txn->state_size = (size_t)r->txn.count * TXN_STEP_MEMORY;
+	core->txns->bytes += txn->size + txn->state_size;
 	core->txns->count++;
 	ilist_push_back(&core->txns->running, &txn->link);
 	return txn;
@@ -377,6 +378,8 @@ void txn_start(struct node_core *core, uint64_t client, node_id from, const stru
 			    slice_str("the deadline passed before the request was processed"));
 	else if (m->opcode == OP_TXN_OUTCOME)
 		cancel(core, txn);
+	else if (txn->steps.count > TXN_RECORD_KEYS_MAX && !txn_has_room(core, txn, txn->state_size))
+		txn_give_up(core, txn, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 	else if (txn->is_apart)
 		read_apart_start(core, txn);
 	else if (!txn->writes)

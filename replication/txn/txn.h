@@ -52,6 +52,7 @@ struct txn {
 	size_t size; /* of the request, and of the values that it has set out to fetch; it counts in txns->bytes */
 	uint32_t room;        /* msg_local.room */
 	uint32_t lacked_size; /* of the values for which txn_has_room has last found none */
+	size_t state_size;    /* of its steps and keys; it counts there too */
 	size_t reserved_size; /* for the values that it expects to lock */
 
 	struct txn_name name; /* without an attempt */

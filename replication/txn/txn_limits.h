@@ -75,6 +75,7 @@
 #define TXN_DELEGATED_STEPS_MAX 64u /* of a transaction that is passed to another region */
 #define TXN_DELEGATED_SIZE_MAX  (32u << 10)
 
-#define TXN_VALUE_COPIES 2u /* that a node holds of a locked value, in its lock and in the transaction */
+#define TXN_STEP_MEMORY  1024u /* about what a node holds for each step, apart from its key and value */
+#define TXN_VALUE_COPIES 2u    /* that a node holds of a locked value, in its lock and in the transaction */
 
 #endif

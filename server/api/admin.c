@@ -198,7 +198,7 @@ static bool admin_change_config(struct server *server, struct conn *c, const str
 void admin_submit(struct shard *shard, struct conn *c, const struct msg *request, struct audit_line *audit)
 {
 	/* An act does not wait for admission, so it takes no place in a window, even if it is an operation on a key. */
-	struct node_origin origin = gate_enter(shard, c, request, /* admitted_as= */ OP_STATUS, clock_mono_us());
+	struct node_origin origin = gate_enter(shard, c, request, GATE_UNADMITTED, clock_mono_us());
 	origin.audit = audit;
 	conn_request_began(c);
 	shard_route_built(shard, &origin, request, clock_mono_us());
@@ -210,7 +210,7 @@ static void change_config(struct shard *s, struct conn *c, const struct msg *msg
 	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
 	if (!admin_change_config(s->server, c, msg, &change.change))
 		return;
-	struct node_origin origin = gate_enter(s, c, msg, msg->opcode, clock_mono_us());
+	struct node_origin origin = gate_enter(s, c, msg, gate_class_of(msg), clock_mono_us());
 	origin.audit = audit_act(c->caller, msg);
 	conn_request_began(c);
 	shard_post_request(s->server->shards[0], &origin, &change);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/link/conn.h"
 
-#include <poll.h>
 #include <stdarg.h>
 
 #include "base/clock.h"
@@ -34,12 +33,6 @@ void conn_wake(struct conn *c)
 		ilist_push_back(&c->set->resume, &c->resume_link);
 }
 
-bool conn_has_hung_up(const struct conn *c)
-{
-	struct pollfd socket = {.fd = c->transport.fd, .events = POLLRDHUP};
-	return c->input_ended || poll(&socket, 1, 0) > 0;
-}
-
 void conn_hold(struct conn *c, bool held)
 {
 	c->held = held;
@@ -49,7 +42,7 @@ void conn_hold(struct conn *c, bool held)
 void conn_update_reading(struct conn *c)
 {
 	bool has_room = !conn_is_paused(c) && !c->ahead;
-	if (ilink_is_linked(&c->input_link) || c->held_size > 0)
+	if (ilink_is_linked(&c->upload.link) || c->held_size > 0)
 		has_room = conn_memory_allows_reading(c, has_room);
 	has_room = has_room || (c->awaits_end && !conn_memory_is_short(c->set));
 
@@ -57,6 +50,7 @@ void conn_update_reading(struct conn *c)
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;
 	c->reading = wanted;
+	conn_presence_note_reading(c);
 	if (!wanted) {
 		event_del(&c->read_event);
 		return;
@@ -66,7 +60,11 @@ void conn_update_reading(struct conn *c)
 		conn_wake(c);
 }
 
-static void on_readable(evutil_socket_t fd, short what, void *data) { conn_read(data); }
+static void on_readable(evutil_socket_t fd, short what, void *data)
+{
+	if (!conn_takes_turn(data))
+		conn_read(data);
+}
 
 static void on_writable(evutil_socket_t fd, short what, void *data)
 {
@@ -100,7 +98,21 @@ void conn_log_unread(const struct conn *c, const char *limit)
 	char from[ADDRESS_TEXT_SIZE];
 	conn_format_remote(c, from);
 	log_warn("connection.unread", L_STR("from", from), L_STR("limit", limit),
-		 L_U64("unsent_bytes", c->out.size), L_STR("action", "make the client read its replies sooner"),
+		 L_U64("unsent_bytes", c->out.size + c->socket.output_size),
+		 L_STR("action", "make the client read its replies sooner"), L_U64("suppressed", suppressed));
+}
+
+void conn_log_silent(const struct conn *c, size_t held_size)
+{
+	static struct log_limit repeats;
+	uint64_t suppressed;
+	if (!log_limit_pass(&repeats, clock_mono_us(), UNREAD_LOG_INTERVAL_US, &suppressed))
+		return;
+
+	char from[ADDRESS_TEXT_SIZE];
+	conn_format_remote(c, from);
+	log_warn("connection.silent", L_STR("from", from), L_U64("held_bytes", held_size),
+		 L_STR("action", "make the client send its requests without a pause, or raise limits.memory"),
 		 L_U64("suppressed", suppressed));
 }
 
@@ -116,17 +128,18 @@ void conn_note_progress(struct conn *c)
 		conn_watch(c, c->watch);
 }
 
-static void charge_output(struct conn *c)
+void conn_charge_output(struct conn *c)
 {
-	budget_settle(conn_budget(c), conn_output_use(c), &c->out_taken, outq_memory(&c->out));
-	c->is_pushed &= c->out.size > 0;
+	size_t size = outq_memory(&c->out) + c->socket.output_size;
+	budget_settle(conn_budget(c), conn_output_use(c), &c->out_taken, size);
+	c->is_pushed &= size > 0;
 }
 
 static void output_added(struct conn *c, size_t size)
 {
 	if (size == 0)
 		return;
-	charge_output(c);
+	conn_charge_output(c);
 	striped_count(&c->set->config.stats->frames_sent, 1);
 	mark_dirty(c);
 	conn_update_reading(c);
@@ -259,7 +272,9 @@ void conn_flush(struct conn *c)
 	enum transport_result result = outq_write(&c->out, &c->transport, &sent);
 	if (sent > 0) {
 		striped_count(&c->set->config.stats->bytes_sent, sent);
-		charge_output(c);
+		conn_socket_note_output(c, sent);
+		conn_charge_output(c);
+		c->presence.sent_us = c->set->polled_us;
 		c->credit = c->out.size > 0 ? c->credit - MIN(c->credit, sent) : 0;
 		c->stalled = false;
 		conn_note_progress(c);

@@ -9,7 +9,7 @@
  *
  * Back-pressure: with `inflight_max` requests unanswered, or much unsent output, the connection is not read. Nor is it while a large request
  * waits for memory (conn_memory.c). A client that takes no answers is closed after CONN_STALL_US, and after CONN_UNREAD_US if its output
- * has passed CONN_OUTPUT_MAX or others wait for that memory.
+ * has passed CONN_OUTPUT_MAX or others wait for that memory. What the kernel holds counts too (conn_socket.c).
  *
  * A connection with a conn_stream speaks another protocol. It has the same encryption, memory budget and time limits,
  * but no HELLO and no frames: the stream is given the bytes. Its client may write a whole pipeline before it reads, so only the
@@ -30,6 +30,7 @@
 #include "server/link/outq.h"
 #include "server/sys/address.h"
 #include "server/sys/loop.h"
+#include "server/sys/presence.h"
 #include "server/sys/stats.h"
 #include "server/sys/workspace.h"
 
@@ -40,11 +41,18 @@
 #define CONN_OUTPUT_FAIR  ((size_t)64 << 10)  /* so much unsent output is never too much */
 #define CONN_RETRY_MS     100u /* that the client of a frame which has found no memory is told to wait */
 #define CONN_WAIT_US  (DEADLINE_DEFAULT_MS * USEC_PER_MSEC / 3) /* for a frame to get memory, until it is refused */
-#define CONN_INPUT_US (60 * USEC_PER_SEC)        /* for a large frame to arrive, since its memory is set aside, */
-#define CONN_INPUT_SIZE_MIN ((size_t)1 << 20)    /* or for so much more of it */
-#define CONN_LINGER_US      (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
-#define CONN_AHEAD_US       (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
-#define CONN_FULL_US        (5 * USEC_PER_SEC)   /* the same without memory for that, until its pipeline is cut */
+#define CONN_INPUT_US (60 * USEC_PER_SEC)                       /* for a large request to arrive, */
+#define CONN_INPUT_SIZE_MIN ((size_t)1 << 20)                   /* or for so much more of it */
+#define CONN_SILENT_US (2 * USEC_PER_SEC) /* the same pace must hold over this time if others wait for its memory */
+#define CONN_LEASE_US                                                                                              \
+	(200 * USEC_PER_MSEC) /* memory that is set aside for a request lapses after so long without input */
+#define CONN_TURN_SIZE          ((size_t)64 << 10)   /* read in one turn of a client that pipelines */
+#define CONN_TURNS_MIN_US       (5 * USEC_PER_MSEC)  /* of a round, for reading clients while others wait, */
+#define CONN_TURNS_MAX_US       (50 * USEC_PER_MSEC) /* or as long as the rest of the round has taken, up to this */
+#define CONN_KERNEL_UNSENT_SIZE (64 << 10) /* of a client's output, which the kernel takes before it can send it */
+#define CONN_LINGER_US          (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
+#define CONN_AHEAD_US           (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
+#define CONN_FULL_US            (5 * USEC_PER_SEC) /* the same without memory for that, until its pipeline is cut */
 
 struct conn;
 struct conn_set;
@@ -73,6 +81,41 @@ enum conn_state {
 	CONN_DEAD,    /* closed; freed at the end of the round */
 };
 
+/** How much input a connection had at some time. */
+struct conn_mark {
+	usec_t at_us;
+	size_t size;
+};
+
+/** Private to conn_memory.c. */
+struct conn_upload {
+	struct ilink link;                      /* while its input is charged */
+	struct conn_mark lease, silence, limit; /* for CONN_LEASE_US, CONN_SILENT_US and CONN_INPUT_US */
+	size_t held_size;                       /* conn.held_size at the last of them */
+	size_t granted_size; /* that it has asked for and got; what it has read beyond that is only charged */
+	bool has_lapsed;     /* it gets memory in steps, as its bytes arrive */
+	bool is_quiet;       /* and asks for the next step only after another read */
+};
+
+/** Private to conn_socket.c, but for reading. */
+struct conn_socket {
+	struct ilink output_link, window_link;
+	size_t output_size;     /* that the kernel held at the last check */
+	size_t unmeasured_size; /* written since */
+	usec_t moved_us;        /* when that output last advanced */
+	usec_t used_us;         /* when it last had much input */
+	uint32_t grown_size, unchecked_size;
+	bool is_narrowed;
+};
+
+/** Private to conn_presence.c, but for sent_us. */
+struct conn_presence {
+	usec_t seen_us;   /* the client was there at this time, or later */
+	usec_t unread_us; /* input may have been waiting in the socket since then; 0: none has */
+	usec_t asked_us;  /* conn_set.checked_us when the kernel last said that it is there */
+	usec_t sent_us;   /* of the last output, or earlier */
+};
+
 struct conn {
 	struct conn_set *set; /* read-only, and down to peer */
 	uint64_t handle;
@@ -98,6 +141,7 @@ struct conn {
 	bool held;                        /* by conn_hold */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
+	bool pipelines;         /* it had several requests in flight after its last read */
 	bool arrived;           /* among the arrivals */
 	bool plain;             /* said HELLO without encryption, and is counted for it */
 	struct buf in;          /* the beginning of a frame; while reading is paused, whole frames too */
@@ -113,12 +157,12 @@ struct conn {
 	struct conn_ahead *ahead; /* stream: input that follows `in`; usually NULL */
 	size_t credit;            /* stream: input consumed while output was waiting, less the output sent */
 	bool stalled;             /* stream: nothing was sent for CONN_AHEAD_US */
-	struct ilink all_link, dirty_link, resume_link, watch_link;
+	struct ilink all_link, dirty_link, resume_link, watch_link, turn_link;
 	struct ilist *watch; /* the time limit that runs, if any */
 	usec_t watched_us;
-	struct ilink input_link; /* while its input is charged */
-	usec_t input_us;
-	size_t input_size, input_held_size; /* of its input at that time; held_size then */
+	struct conn_upload upload;
+	struct conn_socket socket;
+	struct conn_presence presence;
 	struct flow_in flow;
 };
 
@@ -168,12 +212,22 @@ struct conn_arrival {
 struct conn_set {
 	struct conn_config config; /* read-only, and count */
 	uint32_t count;
-	bool clients_wait;       /* public: their requests are queued, so the owner need not see them coming */
+	bool clients_wait; /* public: their requests are queued, so they are read in turn, and nobody looks ahead */
 	struct conn_slot *slots; /* private, and all below */
 	uint32_t slot_count, slot_free;
 	struct ilist all, dirty, resume, dead;
 	struct ilist stall_watch, linger_watch; /* each in the order of expiry */
 	struct ilist input_watch;
+	struct ilist
+		turns[2];    /* clients that are readable, and wait for conn_set_read_in_turn; by conn.pipelines */
+	bool is_in_turn;     /* inside that call */
+	bool turn;           /* the last of the two */
+	size_t round_size;   /* read from clients since then */
+	usec_t turns_end_us; /* of its last call */
+	struct ilist sending, wide_windows; /* of conn_socket.c; the second by the time of their last use */
+	size_t silent_size;                 /* its part of budget.silent_size */
+	usec_t checked_us,
+		polled_us; /* the last check of the times, and the one before: all sockets have been polled since */
 	struct conn_silent silent[HELLO_KINDS]; /* by kind: a crowd at one door ends nobody at the other */
 	uint8_t *scratch;
 	size_t filled, shown; /* bytes of it that the arrivals take; that the owner has seen coming */
@@ -241,6 +295,9 @@ static inline struct budget *conn_budget(const struct conn *c) { return c->set->
 /** True if the client has closed its side, also while the connection is not read. Asks the kernel. */
 bool conn_has_hung_up(const struct conn *c);
 
+/** Whether the client was there within PRESENCE_US before AT_US, or later. May ask the kernel. */
+enum presence conn_presence(struct conn *c, usec_t at_us);
+
 /**
  * A client's close arrives only after all that it has sent. So while AWAITS, a stream that is held is read ahead, unless memory is
  * short. Takes effect with the next conn_hold.
@@ -266,6 +323,12 @@ void conn_finish(struct conn *c);
 
 /** Closes at once. */
 void conn_close(struct conn *c);
+
+/**
+ * While clients_wait, or once a round has read much, clients are read only here, for about half of the time. Call it in each round. One that read a whole flood would take seconds, and
+ * so would each step of the requests that have started. Every other turn goes to a client that does not pipeline.
+ */
+void conn_set_read_in_turn(struct conn_set *set);
 
 /** Serves what was read and empties the scratch buffer. */
 void conn_set_serve(struct conn_set *set);
@@ -297,6 +360,9 @@ void conn_read(struct conn *c);
 void conn_resume(struct conn *c);
 void conn_flush(struct conn *c);
 
+/** Internal: C is readable. False if it may be read at once; otherwise it waits for conn_set_read_in_turn. */
+bool conn_takes_turn(struct conn *c);
+
 /** Internal: the handshake is over, and its time limit with it. */
 void conn_open(struct conn *c);
 
@@ -313,11 +379,33 @@ static inline enum budget_use conn_output_use(const struct conn *c)
 /** Internal: true if C may be read, as far as memory goes. If it WANTS to be and may not, it is queued for the memory. */
 bool conn_memory_allows_reading(struct conn *c, bool wants);
 
+/** Internal: the size to which `in` may grow. */
+size_t conn_memory_granted_size(const struct conn *c);
+
 /** Internal: the bytes that the next read of C may put into a scratch buffer with ROOM. */
 size_t conn_memory_read_size(const struct conn *c, size_t room);
 
 /** Internal: applies the time limits of input, and of output that others wait for. */
 void conn_memory_check_times(struct conn_set *set, usec_t now_us);
+
+/** Internal: charges what C has queued, and what the kernel holds of its output. */
+void conn_charge_output(struct conn *c);
+
+/** Internal to conn_socket.c: C is new; SIZE bytes were read; were written; it is closed; the kernel is asked again. */
+void conn_socket_init(struct conn *c);
+void conn_socket_note_input(struct conn *c, size_t size);
+void conn_socket_note_output(struct conn *c, size_t size);
+void conn_socket_release(struct conn *c);
+void conn_socket_check_times(struct conn_set *set, usec_t now_us);
+
+/** Internal: closes C, and drops the output that the kernel holds. */
+void conn_abort(struct conn *c);
+
+/** Internal to conn_presence.c: C is new; is not read for now; `reading` has changed; bytes were read, and IS_DRAINED if no more were there. */
+void conn_presence_init(struct conn *c);
+void conn_presence_note_delay(struct conn *c);
+void conn_presence_note_reading(struct conn *c);
+void conn_presence_note_input(struct conn *c, bool is_drained);
 
 /** Internal: answers the request of which a part is kept with KV_OVERLOADED, and skips its rest. */
 void conn_refuse_frame(struct conn *c);
@@ -334,6 +422,9 @@ bool conn_memory_is_short(const struct conn_set *set);
 /** Logs that C is ended for its unread output, because of LIMIT; the same, and counts it. */
 void conn_log_unread(const struct conn *c, const char *limit);
 void conn_note_overrun(const struct conn *c, const char *limit);
+
+/** Logs that C is ended because it has stopped with HELD_SIZE bytes of input that others wait for. */
+void conn_log_silent(const struct conn *c, size_t held_size);
 
 /** The address of the other side, or "unknown". */
 void conn_format_remote(const struct conn *c, char ret[ADDRESS_TEXT_SIZE]);

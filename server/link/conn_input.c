@@ -179,7 +179,7 @@ static void keep(struct conn *c, const uint8_t *data, size_t size)
 	bool fits = is_peer ? whole_size <= WORKSPACE_SMALL_SIZE || budget_allows(conn_budget(c), BUDGET_PEER_INPUT)
 			    : workspace_fits(conn_budget(c), WORKSPACE_INPUT, whole_size);
 
-	if (fits && whole_size > c->in.size)
+	if (fits && !c->upload.has_lapsed && whole_size > c->in.size)
 		buf_reserve(&c->in, whole_size - c->in.size);
 	buf_append(&c->in, data, size);
 	conn_memory_count(c);
@@ -403,6 +403,7 @@ void conn_set_serve(struct conn_set *set)
 		const struct conn_arrival *arrival = &set->arrivals[i];
 		arrival->conn->arrived = false;
 		process(arrival->conn, data, arrival->size);
+		arrival->conn->pipelines = arrival->conn->inflight + arrival->conn->polls > 1;
 		note_flow(arrival->conn);
 		conn_update_reading(arrival->conn);
 		data += arrival->size;
@@ -433,6 +434,12 @@ static bool is_reset(const struct conn *c)
 	return getpeername(c->transport.fd, (struct sockaddr *)&address, &size) != 0;
 }
 
+/** So many bytes may be thousands of requests. */
+static bool has_short_turn(const struct conn *c)
+{
+	return c->set->is_in_turn && c->pipelines && MAX(c->need, c->expected_size) < CONN_TURN_SIZE;
+}
+
 /** Reads once: the rest of a kept frame into its place, all else into the scratch buffer. True if the socket may have more. */
 static bool read_once(struct conn *c)
 {
@@ -440,10 +447,12 @@ static bool read_once(struct conn *c)
 	uint8_t *room = set->scratch + set->filled;
 	KV_ASSERT(CONN_SCRATCH_SIZE - set->filled >= TRANSPORT_ROOM_MIN);
 	size_t room_size = conn_memory_read_size(c, CONN_SCRATCH_SIZE - set->filled);
+	if (has_short_turn(c))
+		room_size = MIN(room_size, CONN_TURN_SIZE);
 	KV_ASSERT(set->arrival_count < CONN_ARRIVALS_MAX);
 	KV_ASSERT(!c->arrived);
 	bool kept = takes_input(c) && c->in.size > 0;
-	size_t gap = kept ? c->need - c->in.size : 0;
+	size_t gap = kept ? MIN(c->need, conn_memory_granted_size(c)) - c->in.size : 0;
 	if (kept)
 		buf_reserve(&c->in, gap);
 	const struct iovec parts[] = {
@@ -465,6 +474,11 @@ static bool read_once(struct conn *c)
 	if (result != TRANSPORT_OK)
 		return false;
 	striped_count(&set->config.stats->bytes_received, size);
+	conn_socket_note_input(c, size);
+	conn_presence_note_input(c, /* is_drained= */ size < gap + room_size);
+	c->upload.is_quiet = false;
+	set->round_size += c->kind == HELLO_PEER ? 0 : size;
+
 	size_t filled = MIN(size, gap);
 	c->in.size += filled;
 	if (filled > 0 && filled == gap)
@@ -491,5 +505,6 @@ void conn_read(struct conn *c)
 		more = read_once(c);
 		if (more || set->arrival_count == CONN_ARRIVALS_MAX || set->filled > CONN_SCRATCH_SIZE / 2)
 			conn_set_serve(set);
+		more = more && !has_short_turn(c);
 	}
 }

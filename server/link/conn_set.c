@@ -28,6 +28,11 @@ void conn_set_init(struct conn_set *set, const struct conn_config *config)
 	ilist_init(&set->stall_watch);
 	ilist_init(&set->linger_watch);
 	ilist_init(&set->input_watch);
+	ilist_init(&set->turns[false]);
+	ilist_init(&set->turns[true]);
+	ilist_init(&set->sending);
+	ilist_init(&set->wide_windows);
+	set->checked_us = set->polled_us = clock_mono_us();
 	set->scratch = xmalloc(CONN_SCRATCH_SIZE);
 }
 
@@ -86,6 +91,8 @@ struct conn *conn_accept_stream(struct conn_set *set, int fd, enum hello_kind ki
 	conn_memory_init(c);
 	c->handle = (uint64_t)slot->generation << 32 | index;
 	open_transport(set, c, fd, stream != NULL);
+	conn_socket_init(c);
+	conn_presence_init(c);
 	slot->conn = c;
 	ilist_push_back(&set->all, &c->all_link);
 	set->count++;
@@ -131,7 +138,9 @@ void conn_close(struct conn *c)
 	conn_watch(c, NULL);
 	unlink_if_linked(&c->dirty_link);
 	unlink_if_linked(&c->resume_link);
+	unlink_if_linked(&c->turn_link);
 	conn_memory_release(c);
+	conn_socket_release(c);
 	ilist_remove(&c->all_link);
 	uint32_t index = (uint32_t)c->handle;
 	struct conn_slot *slot = &set->slots[index];
@@ -170,6 +179,52 @@ void conn_set_release(struct conn_set *set)
 	free(set->scratch);
 	arena_release(&set->arena);
 	*set = (struct conn_set){0};
+}
+
+static bool has_turns(const struct conn_set *set)
+{
+	return !ilist_is_empty(&set->turns[false]) || !ilist_is_empty(&set->turns[true]);
+}
+
+/* The event of a connection that waits for its turn keeps firing, so the loop does not sleep meanwhile. */
+bool conn_takes_turn(struct conn *c)
+{
+	struct conn_set *set = c->set;
+	if (ilink_is_linked(&c->turn_link))
+		return true;
+
+	bool is_crowded = set->clients_wait || set->round_size >= CONN_SCRATCH_SIZE || has_turns(set);
+	if (!is_crowded || c->kind == HELLO_PEER || c->state != CONN_OPEN)
+		return false;
+
+	conn_presence_note_delay(c);
+	ilist_push_back(&set->turns[c->pipelines], &c->turn_link);
+	return true;
+}
+
+static struct conn *next_in_turn(struct conn_set *set)
+{
+	if (!ilist_is_empty(&set->turns[!set->turn]))
+		set->turn = !set->turn;
+	return container_of(ilist_pop_front(&set->turns[set->turn]), struct conn, turn_link);
+}
+
+void conn_set_read_in_turn(struct conn_set *set)
+{
+	set->round_size = 0;
+	if (!has_turns(set))
+		return;
+
+	usec_t now_us = clock_mono_us();
+	usec_t until_us = now_us + MIN(MAX(now_us - set->turns_end_us, CONN_TURNS_MIN_US), CONN_TURNS_MAX_US);
+	set->is_in_turn = true;
+	while (has_turns(set) && now_us < until_us) {
+		conn_read(next_in_turn(set));
+		now_us = clock_mono_us();
+	}
+	set->is_in_turn = false;
+	set->turns_end_us = now_us;
+	set->round_size = 0;
 }
 
 void conn_set_flush(struct conn_set *set)
@@ -211,11 +266,14 @@ static void check_watch(struct conn_set *set, struct ilist *watch, usec_t limit_
 		struct conn *c = container_of(link, struct conn, watch_link);
 		if (now_us < c->watched_us + limit_us)
 			return;
-		if (watch == &set->stall_watch)
-			conn_log_unread(c, "time");
 		if (counts)
 			stats_add(&set->config.stats->connections_timed_out, 1);
-		conn_close(c);
+		if (watch == &set->stall_watch) {
+			conn_log_unread(c, "time");
+			conn_abort(c);
+		} else {
+			conn_close(c);
+		}
 	}
 }
 
@@ -233,6 +291,10 @@ static void check_streams(struct conn_set *set, usec_t now_us)
 
 void conn_set_check_times(struct conn_set *set, usec_t now_us)
 {
+	set->polled_us = set->checked_us;
+	set->checked_us = now_us;
+	conn_socket_check_times(set, now_us);
+
 	for (int kind = 0; kind < HELLO_KINDS; kind++)
 		check_watch(set, &set->silent[kind].watch, HELLO_TIMEOUT_US, now_us, /* counts: */ true);
 	check_watch(set, &set->stall_watch, CONN_STALL_US, now_us, /* counts: */ true);

@@ -26,11 +26,21 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 /** For the native port, after gate_check: refuses M if it writes the root of a collection. The Redis port makes its roots itself. */
 enum kv_status gate_check_values(struct shard *s, struct caller *caller, const struct msg *m, struct error *err);
 
-/** The window of admission in which an operation counts. */
-static inline enum admission_class gate_class(uint16_t opcode)
+/** The window of admission in which an operation on KEY_COUNT keys counts. */
+static inline enum admission_class gate_class(uint16_t opcode, uint32_t key_count)
 {
-	return opcode_row(opcode).traits & (IS_WRITE | HAS_STEPS) ? ADMISSION_WRITE : ADMISSION_READ;
+	bool writes = opcode_row(opcode).traits & (IS_WRITE | HAS_STEPS);
+	if (key_count >= ADMISSION_WIDE_KEYS)
+		return writes ? ADMISSION_WIDE_WRITE : ADMISSION_WIDE_READ;
+	return writes ? ADMISSION_WRITE : ADMISSION_READ;
 }
+
+static inline enum admission_class gate_class_of(const struct msg *m)
+{
+	return gate_class(m->opcode, request_key_count(m));
+}
+
+#define GATE_UNADMITTED ADMISSION_CLASSES /* for a request of the node's own, or an administrative one */
 
 /**
  * The bytes with which M counts in its window. A large transaction runs for seconds, a few keys at a time, and would keep the
@@ -44,20 +54,21 @@ static inline size_t gate_size(const struct msg *m)
 
 /**
  * The origin with which M, a request of C that has passed gate_check, goes to its core. An operation takes a place in
- * the window of the opcode ADMITTED_AS, which must have room, until its reply. C is NULL if the reply goes to a waiter.
+ * the window of CLASS, which must have room, until its reply. C is NULL if the reply goes to a waiter.
  */
 static inline struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m,
-					    uint16_t admitted_as, usec_t now_us)
+					    enum admission_class class, usec_t now_us)
 {
 	struct node_origin origin = {
 		.shard = s->index, .conn = c ? c->handle : 0, .id = m->id, .opcode = m->opcode};
 	origin.client = c ? c->client->id : 0;
 	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
 	origin.knows_field_expiry = !c || c->knows_field_expiry;
-	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
+	if (opcode_has(m->opcode, IS_OPERATION) && class != GATE_UNADMITTED) {
 		origin.room = m->request.local.room;
 		origin.may_repeat = !request_writes(m);
-		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);
+		origin.pass =
+			admission_enter(&s->intake.admission, class, gate_size(m), request_key_count(m), now_us);
 	} else if (opcode_has(m->opcode, IS_POLL)) {
 		origin.catalog_version = shard_catalog_version(s);
 		origin.age = m->request.attempt;

@@ -25,6 +25,7 @@ struct intake_kept {
 	usec_t time_us; /* until its deadline */
 	size_t charged;
 	bool writes;
+	bool is_retry;    /* an earlier try may have been applied */
 	bool glanced;     /* its key's memory was asked for */
 	bool is_borrowed; /* by the step of the core that starts it (replication/core/step.h) */
 	bool is_answered; /* within that step */
@@ -189,7 +190,7 @@ static void start_kept(struct shard *s, const struct conn *c, struct intake_kept
 	KV_ASSERT(status == KV_OK); /* it was decoded once already */
 	msg.request.local.room = workspace_room(&w->space);
 
-	struct node_origin origin = gate_enter(s, c, &msg, msg.opcode, clock_mono_us());
+	struct node_origin origin = gate_enter(s, c, &msg, w->ticket.class, clock_mono_us());
 	origin.kept = w;
 	w->is_borrowed = true;
 	shard_route_request(s, &origin, &w->header, meta, value, &msg, w->ticket.arrived_us);
@@ -200,15 +201,39 @@ static void start_kept(struct shard *s, const struct conn *c, struct intake_kept
 		kept_free(w);
 }
 
+/** A connection that is not read does not see its end. */
+static bool closes_for_absence(struct conn *c, usec_t now_us)
+{
+	bool is_gone = conn_presence(c, now_us) == PRESENCE_GONE;
+	if (is_gone)
+		conn_close(c);
+	return is_gone;
+}
+
+/** A retry is in doubt already, and a write of a chain would take its successors with it. */
+static bool is_too_late(const struct intake_kept *w, usec_t now_us)
+{
+	if (w->is_retry || w->ticket.lane == ADMISSION_CHAINED || workspace_room(&w->space) > 0)
+		return false;
+
+	usec_t end_us = w->ticket.arrived_us + w->time_us;
+	return admission_is_too_late(&w->shard->intake.admission, w->ticket.class, w->ticket.key_count,
+				     end_us - MIN(end_us, now_us), now_us);
+}
+
 static void on_called(struct admission_ticket *ticket, bool admitted)
 {
 	struct intake_kept *w = container_of(ticket, struct intake_kept, ticket);
 	struct shard *s = w->shard;
 	struct conn *c = conn_find(&s->conns, w->conn);
 
+	usec_t now_us = clock_mono_us();
+	if (c && admitted && closes_for_absence(c, now_us))
+		c = NULL;
+
 	if (admitted && !w->glanced)
 		glance_at_waiting(s, ticket);
-	if (c && admitted) {
+	if (c && admitted && !is_too_late(w, now_us)) {
 		start_kept(s, c, w);
 		return;
 	}
@@ -218,14 +243,21 @@ static void on_called(struct admission_ticket *ticket, bool admitted)
 	kept_free(w);
 }
 
+static usec_t time_of(const struct msg *msg)
+{
+	uint32_t deadline_ms = msg->request.deadline_ms ? msg->request.deadline_ms
+							: DEADLINE_DEFAULT_MS + request_extra_ms(&msg->request);
+	return MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC;
+}
+
 static struct intake_kept *keep(struct shard *s, const struct conn *c, const struct frame_header *header,
 				struct slice meta, struct slice value, const struct msg *msg, usec_t now_us)
 {
 	size_t size = meta.size + value.size;
-	uint32_t deadline_ms = msg->request.deadline_ms ? msg->request.deadline_ms : DEADLINE_DEFAULT_MS;
 
 	struct intake_kept *w = xmalloc(sizeof *w + size);
-	*w = (struct intake_kept){.ticket = {.class = gate_class(msg->opcode),
+	*w = (struct intake_kept){.ticket = {.class = gate_class_of(msg),
+					     .key_count = request_key_count(msg),
 					     .size = (uint32_t)size,
 					     .arrived_us = now_us,
 					     .call = on_called},
@@ -233,8 +265,9 @@ static struct intake_kept *keep(struct shard *s, const struct conn *c, const str
 				  .shard = s,
 				  .conn = c->handle,
 				  .level = request_level(msg),
-				  .time_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC,
+				  .time_us = time_of(msg),
 				  .writes = request_writes(msg),
+				  .is_retry = msg->request.attempt > 0,
 				  .header = *header};
 	ilist_push_back(&s->intake.kept, &w->link);
 
@@ -267,12 +300,16 @@ static void queue(struct shard *s, struct conn *c, const struct frame_header *he
 	expire_after(w, w->time_us / 3);
 	if (is_whole)
 		admission_wait(&s->intake.admission, &w->ticket);
+	s->conns.clients_wait = true;
 }
 
 /** True if the operation MSG, of SIZE bytes, may start without waiting. */
-static bool may_start(const struct shard *s, const struct msg *msg, size_t size)
+static bool may_start(const struct shard *s, const struct msg *msg, size_t size, usec_t now_us)
 {
-	return admission_is_open(&s->intake.admission, gate_class(msg->opcode)) &&
+	const struct admission *a = &s->intake.admission;
+	enum admission_class class = gate_class_of(msg);
+	return admission_is_open(a, class) &&
+	       !admission_is_too_late(a, class, request_key_count(msg), time_of(msg), now_us) &&
 	       (size <= MEMORY_TRIFLE_SIZE || workspace_fits(&s->server->budget, WORKSPACE_WORK, size));
 }
 
@@ -292,12 +329,15 @@ void intake_request(struct shard *s, struct conn *c, const struct frame_header *
 	}
 	usec_t now_us = clock_mono_us();
 	bool is_operation = opcode_has(msg->opcode, IS_OPERATION);
-	if (is_operation && !may_start(s, msg, meta.size + value.size)) {
+	if (closes_for_absence(c, now_us))
+		return;
+
+	if (is_operation && !may_start(s, msg, meta.size + value.size, now_us)) {
 		queue(s, c, header, meta, value, msg, now_us);
 		return;
 	}
 
-	struct node_origin origin = gate_enter(s, c, msg, msg->opcode, now_us);
+	struct node_origin origin = gate_enter(s, c, msg, gate_class_of(msg), now_us);
 
 	/* A put or a delete never comes back for memory. */
 	if (is_operation && msg->opcode != OP_PUT && msg->opcode != OP_DEL)
@@ -311,10 +351,28 @@ void intake_run(struct shard *s)
 	if (admission_due_us(a) == USEC_NEVER)
 		return;
 	usec_t now_us = clock_mono_us();
-	for (struct admission_ticket *ticket; (ticket = admission_expired(a, now_us));)
+	uint64_t delayed_count = 0;
+	for (struct admission_ticket *ticket; (ticket = admission_expired(a, now_us)); delayed_count++)
 		ticket->call(ticket, /* admitted= */ false);
-	for (struct admission_ticket *ticket; (ticket = admission_next(a, now_us));)
+
+	for (struct admission_ticket *ticket; (ticket = admission_next(a, now_us));) {
+		if (now_us >= ticket->arrived_us + ADMISSION_WARN_US)
+			delayed_count++;
 		ticket->call(ticket, /* admitted= */ true);
+	}
+
+	if (delayed_count > 0) {
+		stats_add(&s->server->stats.requests_delayed, delayed_count);
+		atomic_store_explicit(&s->server->stats.delayed_us, now_us, memory_order_relaxed);
+	}
+}
+
+bool intake_is_overloaded(const struct shard *s)
+{
+	usec_t delayed_us = stats_get(&s->server->stats.delayed_us);
+	bool has_delayed = delayed_us != 0 && clock_mono_us() < delayed_us + INTAKE_OVERLOAD_US;
+	return has_delayed || admission_has_waiting(&s->intake.admission) ||
+	       workspace_waiting_count(&s->server->budget) > 0;
 }
 
 bool intake_traces_slow(struct shard *s, usec_t now_us)

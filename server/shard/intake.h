@@ -24,6 +24,9 @@
 #define INTAKE_STALE_US (500 * USEC_PER_MSEC)
 #define INTAKE_TRACE_US (10 * USEC_PER_MSEC) /* between two slow requests that are kept while others wait */
 
+#define INTAKE_OVERLOAD_US                                                                                         \
+	(2 * USEC_PER_SEC) /* for so long after a wait of ADMISSION_WARN_US, the node counts as overloaded */
+
 struct conn;
 struct intake_kept;
 struct shard;
@@ -55,6 +58,9 @@ enum admission_lane intake_lane_of(const struct msg *msg, bool is_alone, hlc_t n
 
 /** Refuses the requests whose time is up, and starts those that there is room for. */
 void intake_run(struct shard *s);
+
+/** True if the node has lately had more requests than it could start. */
+bool intake_is_overloaded(const struct shard *s);
 
 /** False if a slow request is only to be counted: under overload all are slow, and tracing each would add to it. */
 bool intake_traces_slow(struct shard *s, usec_t now_us);

@@ -14,6 +14,7 @@ enum { REQUESTS_FIRST = 256 };
 
 /* In eighths of limits.memory. */
 enum {
+	POLLS_SHARE = 7,     /* above budget_may_keep, since blocked commands that were let in need waits */
 	LOCK_WAIT_SHARE = 3, /* below the reserve of operations, which the holders of the locks need */
 	SMALL_WRITES_SHARE = 8,
 };
@@ -260,6 +261,7 @@ static void charge_core(struct node *n, struct core_memory held)
 	budget_settle(budget, BUDGET_OPERATIONS, &n->charged.operations, held.operations);
 	budget_settle(budget, BUDGET_TRANSACTIONS, &n->charged.transactions, held.transactions);
 	budget_settle(budget, BUDGET_WRITES, &n->charged.writes, held.writes);
+	budget_settle(budget, BUDGET_KEPT, &n->charged.polls, held.polls);
 	budget_settle(budget, BUDGET_HISTORY, &n->charged.history, held.history);
 }
 
@@ -288,6 +290,8 @@ static bool has_room(void *node, enum core_use use, size_t size)
 		return size > MEMORY_TRIFLE_SIZE
 			       ? budget_allows(budget, BUDGET_WRITES)
 			       : budget_use_is_within(budget, BUDGET_WRITES, size, SMALL_WRITES_SHARE);
+	case USE_POLL:
+		return budget_use_is_within(budget, BUDGET_KEPT, size, POLLS_SHARE);
 	case USE_HISTORY:
 		return budget_allows(budget, BUDGET_HISTORY);
 	}

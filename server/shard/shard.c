@@ -300,6 +300,7 @@ static void after_round(void *data)
 	s->sched.rounds++;
 	if (s->desk.has_served)
 		workspace_serve(&s->desk);
+	conn_set_read_in_turn(&s->conns);
 	conn_set_serve(&s->conns);
 	intake_run(s); /* after everything that concerns admitted work */
 	conn_set_flush(&s->conns);

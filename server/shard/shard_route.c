@@ -317,6 +317,18 @@ static bool is_wrongly_busy(const struct shard *s, const struct msg *msg)
 	return shard_sibling_trouble(s).lacks_quorum;
 }
 
+/** What to tell the client of a request that has only run out of time behind others, if that is due to the load. Otherwise NULL. */
+static const char *overload_text(const struct shard *s, const struct msg *msg)
+{
+	if (!opcode_has(msg->opcode, IS_OPERATION) || !msg->result.busy || msg->result.status == KV_OVERLOADED ||
+	    !intake_is_overloaded(s))
+		return NULL;
+
+	return msg->result.in_doubt
+		       ? "the write may have been applied, but the node is overloaded and could not confirm it in time; query its outcome, and slow down"
+		       : "the node is overloaded and could not finish the request in time; slow down, or add nodes";
+}
+
 void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg)
 {
 	struct msg warning, replaced;
@@ -325,6 +337,14 @@ void shard_reply(struct shard *s, const struct node_origin *origin, const struct
 		replaced.result.busy = false;
 		shard_reply(s, origin, &replaced);
 		return;
+	}
+
+	struct msg explained;
+	const char *why = overload_text(s, msg);
+	if (why) {
+		explained = *msg;
+		explained.result.message = slice_str(why);
+		msg = &explained;
 	}
 
 	struct untyped_text text;

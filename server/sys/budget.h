@@ -19,10 +19,10 @@
 #include "base/striped.h"
 
 enum budget_use {
-	BUDGET_INPUT,    /* what clients have sent, until it is answered */
-	BUDGET_REPLIES,  /* what requests gather and make, until the client has read it */
-	BUDGET_KEPT,     /* subscriptions, scripts and their idle processes, and replies behind an unfinished one */
-	BUDGET_MESSAGES, /* published, until the subscribers have read them */
+	BUDGET_INPUT,   /* what clients have sent, until it is answered */
+	BUDGET_REPLIES, /* what requests gather and make, until the client has read it */
+	BUDGET_KEPT, /* subscriptions, watches, blocked commands, scripts and their idle processes, and replies behind an unfinished one */
+	BUDGET_MESSAGES,     /* published, until the subscribers have read them */
 	BUDGET_OPERATIONS,   /* the values of the cores' operations */
 	BUDGET_TRANSACTIONS, /* and of their transactions and commands on pages */
 	BUDGET_WRITES,       /* on their way to the disk */
@@ -39,6 +39,11 @@ struct budget {
 	_Atomic uint64_t limit;    /* may change while in use */
 	_Atomic bool is_overdrawn; /* the process is near its bound, so the total has only a part of the limit */
 	struct striped held[BUDGET_USES]; /* private */
+
+	/* Totals that server/link/ keeps for all shards. */
+	_Atomic uint64_t silent_size; /* of the input, what clients have stopped in the middle of */
+	_Atomic uint64_t
+		windows_size; /* by which the kernel has widened their receive windows; it is not in the total */
 
 	/* private to workspace.c */
 	pthread_mutex_t mutex;
@@ -93,6 +98,12 @@ static inline bool budget_is_exhausted(const struct budget *budget) { return !bu
 
 /** True if USE may grow: the account is not exhausted, or the use is within its reserve. */
 bool budget_allows(const struct budget *budget, enum budget_use use);
+
+/** True if SIZE bytes more may stay for as long as a client likes. Nothing frees those in time, so the excess is refused. */
+static inline bool budget_may_keep(const struct budget *budget, uint64_t size)
+{
+	return budget_use_is_within(budget, BUDGET_KEPT, size, 6);
+}
 
 /** These read a cache line of every thread, so they are not for each request. */
 uint64_t budget_used(const struct budget *budget);

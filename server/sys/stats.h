@@ -30,6 +30,7 @@
 	HOT(requests_read) /* of clients, for keys: as they come in, retries included */                           \
 	HOT(requests_write)                                                                                        \
 	HOT(requests_crossed) /* handed to another shard's core */                                                 \
+	X(requests_delayed)   /* waited for admission for ADMISSION_WARN_US, or until they were refused */         \
 	X(audit_written)      /* lines */                                                                          \
 	X(audit_failed)                                                                                            \
 	X(audit_suppressed) /* events that were only counted */                                                    \
@@ -63,6 +64,7 @@ struct server_stats {
 #undef SERVER_HOT_FIELD_
 #undef SERVER_COUNTER_FIELD_
 	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
+	_Atomic uint64_t delayed_us; /* the same for the last of requests_delayed */
 	struct redis_errors redis_errors;
 	_Atomic uint64_t transfer_changes, transfer_us[NODES_MAX]; /* for server/link/flow.h */
 	atomic_bool peer_spoke[NODES_MAX];                         /* the same */

@@ -5,13 +5,17 @@
 
 /* In eighths of the limit. */
 enum {
-	INPUT_SHARE = 4, /* with more, the requests that have been received would find no memory to run */
-	SMALL_SHARE = 7, /* with more, small replies that lie unread would stop the leader */
+	SMALL_INPUT_SHARE = 5,
+	TINY_INPUT_SHARE = 7, /* so that a crowd of small requests leaves room for tiny ones */
+	INPUT_SHARE = 4,      /* with more, the requests that have been received would find no memory to run */
+	SMALL_SHARE = 7,      /* with more, small replies that lie unread would stop the leader */
 	SMALL_RESERVE = 1,
 	UPDATE_RESERVE = 2, /* half of the reserve of operations, since each adds its new value later */
 	WORK_RESERVE =
 		2, /* for those who have waited, so that a slow link or disk does not leave them to the leader alone */
 };
+
+enum { TINY_SIZE = WORKSPACE_SMALL_SIZE / 8 };
 
 static struct workspace *workspace_at(struct ilink *link)
 {
@@ -52,9 +56,12 @@ static bool passes_queue(const struct budget *budget, enum workspace_stage stage
 	if (size > WORKSPACE_SMALL_SIZE)
 		return false;
 
-	/* Unlike replies, input does not go away by itself, so it has no reserve. */
+	if (stage == WORKSPACE_INPUT && size <= TINY_SIZE)
+		return budget_use_is_within(budget, BUDGET_INPUT, size, TINY_INPUT_SHARE);
+
 	if (stage == WORKSPACE_INPUT)
-		return !budget_is_exhausted(budget);
+		return budget_use_is_within(budget, BUDGET_INPUT, size, SMALL_INPUT_SHARE) &&
+		       !budget_is_exhausted(budget);
 
 	return budget_is_within(budget, size, SMALL_SHARE) ||
 	       budget_use_is_within(budget, BUDGET_REPLIES, size, SMALL_RESERVE);
@@ -140,8 +147,8 @@ static bool give_turn(struct budget *budget, struct workspace *w)
 	bool has_reserve =
 		w->stage == WORKSPACE_WORK && budget_use_is_within(budget, BUDGET_REPLIES, w->wanted, WORK_RESERVE);
 
-	if (has_reserve || has_room(budget, w->stage, w->wanted)) {
-		budget_charge(budget, use_of(w->stage), w->wanted);
+	if (has_reserve || has_room(budget, w->stage, w->lacking)) {
+		budget_charge(budget, use_of(w->stage), w->lacking);
 		w->turn = TURN_FITS;
 	} else if (take_lead(budget, w->stage)) {
 		w->turn = TURN_LEADS;
@@ -209,6 +216,7 @@ void workspace_wait(struct workspace *w, size_t size)
 
 	w->waits = true;
 	w->wanted = size;
+	w->lacking = size - MIN(size, w->charged);
 	w->turn = TURN_QUEUED;
 
 	pthread_mutex_lock(&budget->mutex);
@@ -229,7 +237,7 @@ static void end_wait(struct budget *budget, struct workspace *w)
 	w->waits = false;
 	w->leads = w->turn == TURN_LEADS;
 	if (w->turn == TURN_FITS)
-		w->charged += w->wanted;
+		w->charged += w->lacking;
 }
 
 void workspace_release(struct workspace *w)
@@ -264,7 +272,7 @@ void workspace_serve(struct workspace_desk *desk)
 
 		if (w) {
 			w->reserved = w->wanted;
-			workspace_hold(w, 0);
+			workspace_hold(w, w->charged);
 			w->resume(w);
 		}
 	}

@@ -27,6 +27,8 @@
 	(256u << 10) /* passes the queue until the account is nearly exhausted; MEMORY_TRIFLE_SIZE always does */
 
 #define WORKSPACE_UNREAD_SIZE (32u << 20) /* of replies that leaders may leave behind, beyond the limit */
+#define WORKSPACE_UNREAD_SIZE_MAX                                                                                  \
+	(96u << 20) /* the same with the largest reply; more is not kept even if nobody waits */
 
 /** Where the workspaces of one thread are told that it is their turn. */
 struct workspace_desk {
@@ -53,7 +55,7 @@ struct workspace {
 	size_t reserved;   /* what it has waited for; it stays charged until the release */
 	size_t charged;    /* private, and below */
 	uint64_t age;
-	size_t wanted;
+	size_t wanted, lacking; /* in all; of that, what it did not hold when it began to wait */
 	enum { TURN_QUEUED, TURN_FITS, TURN_LEADS } turn;
 	struct ilink link;
 };

@@ -16,6 +16,8 @@ RESULT = {1: 'hlc', 4: 'status', 6: 'version_hlc', 7: 'version_id', 8: 'value_ha
 XXH3 = ctypes.CDLL('libxxhash.so.0').XXH3_64bits
 XXH3.restype, XXH3.argtypes = ctypes.c_uint64, [ctypes.c_char_p, ctypes.c_size_t]
 HELLO, AUTH, GOAWAY, GET, SCAN, MAP, OUTCOME, REPLICA_READ = 1, 2, 4, 0x101, 0x108, 0x10A, 0x10C, 0x201
+PUT, WAIT, TXN = 0x102, 0x109, 0x130
+KEY, DEADLINE = 4, 7  # fields of a request
 OK, DENIED = 0, 7
 CLIENT, PEER = 1, 2
 NOBODY = {'KVCTL_USER': '', 'KVCTL_PASSWORD_FILE': ''}
@@ -50,6 +52,12 @@ def pack(fields):
                     varint(n << 3) + varint(v) for n, v in fields.items())
 
 
+def frame(opcode, meta, value=b''):
+    start = struct.pack('<HBB', 0x564B, 1, 8)
+    rest = struct.pack('<QHHIII', 1, opcode, 0, len(meta), len(value), xxh3(meta + value) & 0xFFFFFFFF)
+    return start + struct.pack('<I', xxh3(start + rest) & 0xFFFFFFFF) + rest + meta + value
+
+
 class Wire:
     """One connection. Fields are given by number; a list holds a fixed64."""
 
@@ -71,10 +79,7 @@ class Wire:
         self.link.close()
 
     def send(self, opcode, fields):
-        meta = pack(fields)
-        start = struct.pack('<HBB', 0x564B, 1, 8)
-        rest = struct.pack('<QHHIII', 1, opcode, 0, len(meta), 0, xxh3(meta) & 0xFFFFFFFF)
-        self.link.sendall(start + struct.pack('<I', xxh3(start + rest) & 0xFFFFFFFF) + rest + meta)
+        self.link.sendall(frame(opcode, pack(fields)))
 
     def receive(self):
         opcode, _, meta_size, value_size = struct.unpack_from('<HHII', self.stream.read(32), 16)

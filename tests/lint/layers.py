@@ -30,7 +30,8 @@ PROJECT = {
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'backup/*', 'health/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.
-    'server/redis/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/redis/*', 'server/sys/budget.h', 'server/sys/workspace.h'],
+    'server/redis/engine': ['base/*', 'schema/*', 'resp/*', 'collection/*', 'proto/*', 'replication/*', 'server/redis/*', 'server/sys/budget.h', 'server/sys/presence.h',
+                            'server/sys/workspace.h'],
     'client': ['base/*', 'schema/hidden_key.h', 'resp/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.

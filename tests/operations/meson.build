@@ -14,6 +14,7 @@ python_tests += {
   'own_files': {'args': [files('own_files.py'), kvctl, kvd]},
   'platforms': {'args': [files('platforms.py'), kvctl, kvd, meson.project_source_root()], 'suite': 'insight',
     'timeout': 300},
+  'pressure': {'args': [files('pressure.py'), kvctl, kvd], 'timeout': 300},
   'region_changes': {'args': [files('region_changes.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'renewal': {'args': [files('renewal.py'), kvctl, kvd]},
   'reports': {'args': [files('reports.py'), kvctl, kvd]},

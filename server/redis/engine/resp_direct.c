@@ -9,6 +9,11 @@
 #include "server/redis/engine/resp_pipeline.h"
 #include "server/redis/engine/resp_request.h"
 
+enum {
+	FEW_REQUESTS = 8,    /* that an operation may have whatever the load */
+	REQUEST_SIZE = 1024, /* about what each takes, here and in a core */
+};
+
 struct resp_direct_slot {
 	uint32_t index;
 	uint64_t hash;
@@ -25,6 +30,7 @@ struct direct {
 	uint32_t sent, taken, width;
 	size_t kept_size;         /* of the values in the slots, which the budget counts */
 	size_t kept_strings_size; /* of those that the reply will contain */
+	size_t requests_size;     /* charged for those beyond a few */
 	struct resp_room room;
 	bool stopped;
 	struct buf operand;         /* of a read that this node completes with the pages (server/shard/unfold.h) */
@@ -40,6 +46,7 @@ static void direct_free(struct direct *d)
 		free(d->slots[i % d->width].result);
 	if (d->kept_size > 0)
 		budget_refund(resp_engine_budget(d->op->pipeline->engine), BUDGET_KEPT, d->kept_size);
+	budget_settle(resp_engine_budget(d->op->pipeline->engine), BUDGET_OPERATIONS, &d->requests_size, 0);
 	resp_room_release(&d->room);
 	free_ptr(&d->failure);
 	buf_release(&d->operand);
@@ -144,10 +151,26 @@ static void send_step(struct direct *d, struct resp_direct_slot *slot)
 		resp_pipeline_request(d->op->pipeline, d->op->writes && !slot->peeks ? OP_PUT : OP_GET, &events, d);
 	r->data = slot;
 	r->memory.room = &d->room;
+	r->is_sequel = d->taken > 0;
 	r->insists = d->op->returns;
 	r->available = d->op->policy.available;
 	r->retries = d->op->hurried || slot->peeks ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&d->requests, &r->link);
+}
+
+/** False if D, with OPEN steps in flight, must not have more. Under load, the width of a command gives it no greater share. */
+static bool may_widen(struct direct *d, uint32_t open)
+{
+	struct resp_pipeline *p = d->op->pipeline;
+	struct budget *budget = resp_engine_budget(p->engine);
+	if (open == d->width || open * p->reply_size >= RESP_WINDOW_SIZE)
+		return false;
+
+	if (open < FEW_REQUESTS)
+		return true;
+
+	budget_settle(budget, BUDGET_OPERATIONS, &d->requests_size, (size_t)open * REQUEST_SIZE);
+	return p->unadmitted == 0 && !budget_is_full(budget, /* size= */ 0);
 }
 
 /** False if the next step has to wait, for a response or for the timer. */
@@ -155,8 +178,7 @@ static bool send_next(struct direct *d)
 {
 	struct resp_op *op = d->op;
 	struct resp_engine *e = op->pipeline->engine;
-	uint32_t open = d->sent - d->taken;
-	if (d->sent == op->step_count || open == d->width || open * op->pipeline->reply_size >= RESP_WINDOW_SIZE)
+	if (d->sent == op->step_count || !may_widen(d, d->sent - d->taken))
 		return false;
 	const struct txn_step step = op->events->step(op, d->sent);
 	uint64_t hash = resp_key_hash(step.bucket, step.key);
@@ -200,6 +222,8 @@ static void take(struct direct *d, const struct msg_result *result)
 {
 	struct resp_op *op = d->op;
 	size_t before = op->reply_size;
+	if (d->taken == 0)
+		resp_request_continue_all(&d->requests);
 	d->stopped = !op->events->take(op, d->taken++, result);
 	d->room.held = op->reply_size + d->kept_size;
 	resp_pipeline_expect(op->pipeline, MAX(result->value.size, op->reply_size - MIN(before, op->reply_size)));

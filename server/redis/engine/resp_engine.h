@@ -35,6 +35,7 @@
 #include "proto/lanes.h"
 #include "replication/node_core.h"
 #include "server/redis/syntax/resp_limits.h"
+#include "server/sys/presence.h"
 #include "server/sys/workspace.h"
 
 #define RESP_WINDOW_SIZE       (4u << 20)   /* bytes expected in the replies to a connection's requests in flight */

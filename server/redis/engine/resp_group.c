@@ -2,8 +2,8 @@
 #include "server/redis/engine/resp_group.h"
 
 #include "base/cover.h"
+#include "proto/request_facts.h"
 #include "proto/request_flags.h"
-#include "replication/core/room.h"
 #include "replication/pages/flusher.h"
 #include "server/redis/engine/resp_batch.h"
 #include "server/redis/engine/resp_claims.h"
@@ -39,6 +39,7 @@ struct resp_group_attempt {
 	hlc_t floor;
 	enum view_verdict verdict;
 	const struct view_key *conflict;
+	bool has_lost_writer; /* its connection has closed, and its writes are still in the view */
 	bool in_doubt;
 	bool lacks_versions; /* a retry of its commit has learned the outcome, but not the results */
 };
@@ -340,9 +341,24 @@ static bool execute_member(struct group *g, struct resp_op *op)
 
 /* ---- Committing ---- */
 
+/** That of the worst member that writes. The time of the evaluation does not count, since the command had started by then. */
+static enum presence presence_of_writers(const struct group *g)
+{
+	usec_t at_us = resp_engine_now_us(g->engine) - (g->a.executed_us - g->a.began_us);
+	enum presence worst = g->a.has_lost_writer ? PRESENCE_GONE : PRESENCE_SEEN;
+	for (const struct resp_op *op = NULL; (op = next_in(&g->members, op));) {
+		enum presence presence = op->writes ? resp_pipeline_presence(op->pipeline, at_us) : PRESENCE_SEEN;
+		worst = MAX(worst, presence);
+	}
+	return worst;
+}
+
 static bool build_commit(struct resp_request *r, struct msg *m)
 {
 	const struct group *g = r->owner;
+	if (request_writes(&g->a.commit) && resp_request_awaits_presence(r, presence_of_writers(g)))
+		return false;
+
 	*m = g->a.commit;
 	r->insists = g->view.returns && !ilist_is_empty(&g->members);
 	/* Members that are refused together may each do without a transaction. */
@@ -412,6 +428,7 @@ static void commit(struct group *g)
 	g->request = resp_request_start(g->engine, g->a.commit.opcode, &events, g);
 	g->request->user = first->pipeline->user;
 	g->request->floor = &g->a.floor;
+	g->request->key_count = g->a.commit.request.txn.count;
 	g->request->locked_size = g->a.commit.opcode == OP_TXN && has_large_value(g) ? g->view.size : 0;
 	g->request->available = first->policy.available;
 	g->request->retries = first->hurried || g->a.count > 1 ? RETRIES_IN_DOUBT : RETRIES_USUAL;
@@ -421,6 +438,17 @@ static void commit(struct group *g)
 static bool commit_locally(struct group *g)
 {
 	const struct resp_local_commit *c = &g->a.local;
+	enum presence presence = c->phase == LOCAL_BEGIN ? presence_of_writers(g) : PRESENCE_SEEN;
+	if (presence == PRESENCE_GONE) {
+		resp_view_fail(&g->view, KV_REFUSED, slice_str(PRESENCE_GONE_TEXT));
+		return true;
+	}
+
+	if (presence == PRESENCE_UNSURE) {
+		resp_timer_set(g->engine, &g->timer, resp_engine_now_us(g->engine) + PRESENCE_PAUSE_US);
+		return false;
+	}
+
 	if (!resp_local_commit(&g->a.local))
 		return false;
 	g->claimant.attempt_us = resp_engine_now_us(g->engine) - g->a.began_us;
@@ -716,10 +744,10 @@ static bool end_starving(struct group *g)
 		op->started_us = resp_engine_now_us(g->engine);
 
 	const struct resp_op *first = next_in(&g->waiting, NULL);
-	bool gives_up = first && resp_pipeline_gives_up(first->pipeline, first->writes, g->a.began_us);
+	bool gives_up = first && resp_pipeline_is_deserted(first->pipeline);
 	begin(g);
 	if (gives_up)
-		resp_view_fail(&g->view, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
+		resp_view_fail(&g->view, KV_REFUSED, slice_str(PRESENCE_GONE_TEXT));
 	return g->a.phase != PHASE_OVER;
 }
 
@@ -896,5 +924,6 @@ void resp_group_leave(struct resp_op *op)
 {
 	struct group *g = op->runner;
 	resp_timer_set(g->engine, &g->timer, 0);
+	g->a.has_lost_writer |= op->writes && op != g->a.current && op->now != 0;
 	detach(op);
 }

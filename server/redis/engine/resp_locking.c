@@ -26,9 +26,25 @@ void resp_locking_cancel(struct resp_op *op)
 	free(l);
 }
 
+/** They take much more memory than the commands, so they exist only from the first attempt on. */
+static void gather_steps(struct locking *l)
+{
+	struct resp_op *op = l->first;
+	for (uint32_t left = l->count; left > 0; left--, op = resp_queue_next(op->queue, op)) {
+		resp_op_append_steps(op, &l->steps);
+		struct txn_step *end = (struct txn_step *)(void *)(l->steps.data + l->steps.size);
+		for (struct txn_step *s = end - op->step_count; s != end; s++)
+			resp_step_cover_absent(op->pipeline->engine, op, s);
+	}
+}
+
+static void drop_steps(struct resp_request *r) { buf_release(&((struct locking *)r->owner)->steps); }
+
 static bool build(struct resp_request *r, struct msg *m)
 {
 	struct locking *l = r->owner;
+	if (l->steps.size == 0)
+		gather_steps(l);
 	const struct msg_txn txn = resp_steps_of(&l->steps);
 	for (uint32_t i = 0; r->attempts == 0 && i < txn.count && resp_claims_exist(r->engine->claims); i++) {
 		const struct txn_step *s = &txn.steps[i];
@@ -121,16 +137,14 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 
 void resp_locking_start(struct resp_op *first, uint32_t count)
 {
-	static const struct resp_request_events events = {.build = build, .done = on_done};
+	static const struct resp_request_events events = {.build = build, .done = on_done, .rest = drop_steps};
 	struct locking *l = first->runner = xcalloc(1, sizeof *l);
 	bool returns = false;
+	uint32_t step_count = 0;
 	l->first = first;
 	for (struct resp_op *op = first; l->count < count; op = resp_queue_next(op->queue, op), l->count++) {
 		KV_ASSERT(!op->events->run && (count == 1 || op->watches.count == 0));
-		resp_op_append_steps(op, &l->steps);
-		struct txn_step *end = (struct txn_step *)(void *)(l->steps.data + l->steps.size);
-		for (struct txn_step *s = end - op->step_count; s != end; s++)
-			resp_step_cover_absent(op->pipeline->engine, op, s);
+		step_count += op->watches.count + op->step_count;
 		l->writes |= op->writes;
 		returns |= op->returns;
 	}
@@ -138,6 +152,7 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	resp_room_init(&l->room, first->pipeline->engine);
 	l->request->memory.room = &l->room;
+	l->request->key_count = step_count;
 	l->request->is_divisible = count > 1;
 	l->request->insists = returns;
 	l->request->available = first->policy.available;

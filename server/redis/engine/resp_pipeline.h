@@ -51,7 +51,7 @@ struct resp_pipeline {
 	/* True while OP has to wait until the owner has made BUCKET fit for NEED. May be NULL. */
 	bool (*awaits_bucket)(struct resp_op *op, uint32_t bucket, enum resp_need need);
 	bool (*is_unread)(const struct resp_pipeline *p); /* its client is behind with reading. May be NULL */
-	bool is_deserted;                                 /* at any time: its client has closed its side */
+	enum presence (*presence)(const struct resp_pipeline *p, usec_t at_us); /* of its client. May be NULL */
 
 	/* read-only */
 	struct resp_engine *engine;
@@ -95,11 +95,15 @@ static inline struct resp_op *resp_queue_next(const struct resp_queue *q, const 
 /** True if FAILURE is due to the state of the cluster, and not to the operation. */
 bool resp_failure_is_outage(const struct msg_result *failure);
 
-/** True if a command of P that has waited for memory since SINCE_US is refused. Clients that time out would otherwise fill the queue. */
-static inline bool resp_pipeline_gives_up(const struct resp_pipeline *p, bool writes, usec_t since_us)
+static inline enum presence resp_pipeline_presence(const struct resp_pipeline *p, usec_t at_us)
 {
-	return p->is_deserted &&
-	       resp_engine_now_us(p->engine) >= since_us + (writes ? RESP_DEADLINE_US : RESP_DESERTED_US);
+	return p->presence ? p->presence(p, at_us) : PRESENCE_SEEN;
+}
+
+/** True if the client of P has gone, so that a command which has waited does not use its turn. */
+static inline bool resp_pipeline_is_deserted(const struct resp_pipeline *p)
+{
+	return resp_pipeline_presence(p, resp_engine_now_us(p->engine)) == PRESENCE_GONE;
 }
 
 /** Calls `done`, which may free OP. */

@@ -150,12 +150,20 @@ static bool doubts_through_outage(const struct resp_request *r, const struct msg
 	return false;
 }
 
+/** Only the start of a command depends on its client. A request in doubt, and the rest of a long command, go on. */
+static bool needs_client(const struct resp_request *r) { return r->pipeline && !r->in_doubt && !r->is_sequel; }
+
 static void send_attempt(struct resp_request *r)
 {
 	struct resp_engine *e = r->engine;
 	struct msg m = {.opcode = r->opcode, .id = 1};
 	if (!r->events->build(r, &m))
 		return;
+
+	if (needs_client(r) && request_writes(&m) &&
+	    resp_request_awaits_presence(r, resp_pipeline_presence(r->pipeline, resp_engine_now_us(e))))
+		return;
+
 	if (r->available && !share_latches(r, &m)) {
 		resp_request_postpone(r, RESP_POLL_US);
 		return;
@@ -221,14 +229,52 @@ static bool awaits_memory(struct resp_request *r)
 	return waits;
 }
 
+static void leave_queue(struct resp_request *r)
+{
+	KV_ASSERT(r->state == REQUEST_QUEUED);
+	r->state = REQUEST_PAUSED;
+	resp_timer_set(r->engine, &r->timer, USEC_NEVER);
+	if (r->pipeline && --r->pipeline->unadmitted == 0)
+		resp_pipeline_wake(r->pipeline);
+}
+
+static void end_deserted(struct resp_request *r)
+{
+	resp_portion_return(&r->memory);
+	end(r, &(struct msg){.result = {.status = KV_REFUSED, .message = slice_str(PRESENCE_GONE_TEXT)}});
+}
+
+/** The clients that time out would otherwise fill the queue, and hold their memory. */
+static void watch_client(struct resp_request *r)
+{
+	if (needs_client(r) && r->pipeline->presence)
+		resp_timer_set(r->engine, &r->timer, resp_engine_now_us(r->engine) + PRESENCE_CHECK_US);
+}
+
+static void check_queued(struct resp_request *r)
+{
+	if (!needs_client(r) || !resp_pipeline_is_deserted(r->pipeline)) {
+		watch_client(r);
+		return;
+	}
+
+	r->engine->host->withdraw(r);
+	leave_queue(r);
+	end_deserted(r);
+}
+
 static void on_due(struct resp_timer *timer)
 {
 	struct resp_request *r = container_of(timer, struct resp_request, timer);
+	if (r->state == REQUEST_QUEUED) {
+		check_queued(r);
+		return;
+	}
+
 	KV_ASSERT(r->state == REQUEST_PAUSED);
-	bool has_waited = r->parked_us != 0 && r->memory.lacked_size > 0 && r->pipeline;
-	if (has_waited && !r->in_doubt &&
-	    resp_pipeline_gives_up(r->pipeline, /* writes= */ r->rid.client != 0, r->parked_us)) {
-		end(r, &(struct msg){.result = {.status = KV_OVERLOADED, .message = slice_str(ROOM_LACKING_TEXT)}});
+	bool has_waited = r->parked_us != 0 && r->memory.lacked_size > 0;
+	if (r->is_deserted || (has_waited && needs_client(r) && resp_pipeline_is_deserted(r->pipeline))) {
+		end_deserted(r);
 		return;
 	}
 
@@ -239,17 +285,11 @@ static void on_due(struct resp_timer *timer)
 		send_attempt(r);
 		return;
 	}
+
 	r->state = REQUEST_QUEUED;
 	if (r->pipeline)
 		r->pipeline->unadmitted++;
-}
-
-static void leave_queue(struct resp_request *r)
-{
-	KV_ASSERT(r->state == REQUEST_QUEUED);
-	r->state = REQUEST_PAUSED;
-	if (r->pipeline && --r->pipeline->unadmitted == 0)
-		resp_pipeline_wake(r->pipeline);
+	watch_client(r);
 }
 
 void resp_request_admitted(struct resp_request *r)
@@ -280,6 +320,16 @@ void resp_request_postpone(struct resp_request *r, usec_t delay_us)
 	resp_timer_set(r->engine, &r->timer, resp_engine_now_us(r->engine) + delay_us);
 }
 
+bool resp_request_awaits_presence(struct resp_request *r, enum presence presence)
+{
+	if (presence == PRESENCE_SEEN || r->in_doubt)
+		return false;
+
+	r->is_deserted = presence == PRESENCE_GONE;
+	resp_request_postpone(r, r->is_deserted ? 0 : PRESENCE_PAUSE_US);
+	return true;
+}
+
 void resp_request_cancel(struct resp_request *r)
 {
 	if (!r)
@@ -301,6 +351,12 @@ void resp_request_cancel_all(struct ilist *requests)
 {
 	for (struct ilink *link; (link = ilist_pop_front(requests));)
 		resp_request_cancel(container_of(link, struct resp_request, link));
+}
+
+void resp_request_continue_all(const struct ilist *requests)
+{
+	for (struct ilink *link = ilist_first(requests); link; link = ilist_next(requests, link))
+		container_of(link, struct resp_request, link)->is_sequel = true;
 }
 
 /* ---- After an attempt ---- */
@@ -410,6 +466,8 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 		r->memory.lacked_size = result_lacked_size(result);
 		if (r->pipeline)
 			resp_pipeline_expect(r->pipeline, r->memory.lacked_size);
+		if (r->events->rest && !r->in_doubt)
+			r->events->rest(r);
 		resp_timer_set(e, &r->timer, 0);
 		return true;
 	}

@@ -3,7 +3,7 @@
  * One request to a core, from admission to its last response.
  *
  * It is repeated by the rules of proto/retry.h until RESP_DEADLINE_US. A write keeps its request ID, so it takes effect
- * at most once. Overload and a lack of memory (resp_room.h) delay a request, and do not refuse it.
+ * at most once. Overload and a lack of memory (resp_room.h) delay a request, and refuse it only if its client has gone (presence.h).
  * It passes no access check: its command has.
  *
  * The engine owns a request, which therefore can outlive the connection that it was sent for.
@@ -22,6 +22,8 @@ struct resp_request_events {
 	bool (*build)(struct resp_request *r, struct msg *m);
 	/* Takes the last response. R is freed afterwards. It may start requests, but may not call a core. */
 	void (*done)(struct resp_request *r, const struct msg *reply);
+	/* R has had no effect, and waits for memory. What `build` can make again should be freed. May be NULL. */
+	void (*rest)(struct resp_request *r);
 };
 
 enum resp_retries {
@@ -40,9 +42,11 @@ struct resp_request {
 	uint64_t user;                  /* request_owner, for a write */
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
 	size_t locked_size; /* of large values that a transaction may lock. They extend its deadline as if they were sent */
+	uint32_t key_count; /* of a transaction, by which it is admitted */
 	enum resp_retries retries;
 	bool available;         /* its operation can do without a quorum, so it does not wait for one */
 	bool is_divisible;      /* its owner asks for less instead of waiting for memory */
+	bool is_sequel;         /* its command has begun, so it goes on whether or not the client is still there */
 	bool insists;           /* a doubt is pursued for RESP_DOUBT_US */
 	uint64_t session_since; /* resp_level_apply of the last attempt */
 	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
@@ -69,6 +73,7 @@ struct resp_request {
 	uint32_t bucket;      /* of its first key */
 	bool is_weak;         /* that attempt was below level strong */
 	bool is_particular;   /* it needed certain replicas, and not just any quorum */
+	bool is_deserted;     /* its client has gone, so it is about to fail */
 	uint32_t *latches;    /* that it shares (resp_local.h); own memory, or NULL */
 	uint32_t latch_count;
 	max_align_t host[]; /* zeroed, for the host */
@@ -81,11 +86,20 @@ struct resp_request *resp_request_start(struct resp_engine *e, uint16_t opcode,
 /** After resp_request_start, or from `build`: the next attempt begins after DELAY_US. */
 void resp_request_postpone(struct resp_request *r, usec_t delay_us);
 
+/**
+ * From the `build` of a write whose clients have PRESENCE. True if it may not be sent: R is then postponed, or fails soon. A write
+ * that may have been applied goes on, since it has to release its locks.
+ */
+MUST_USE bool resp_request_awaits_presence(struct resp_request *r, enum presence presence);
+
 /** No further event comes. An attempt that was sent may still take effect. NULL is allowed. */
 void resp_request_cancel(struct resp_request *r);
 
 /** Cancels those whose `link` is in REQUESTS. */
 void resp_request_cancel_all(struct ilist *requests);
+
+/** Sets is_sequel in those. */
+void resp_request_continue_all(const struct ilist *requests);
 
 /** For the host. Only the second may come from inside a core's reply. */
 void resp_request_admitted(struct resp_request *r);

@@ -467,6 +467,23 @@ static bool must_queue(struct resp_waiter *w, uint32_t index)
 	       resp_claims_has_turn(w->engine, resp_key_hash(step.bucket, step.key), w->since, /* owner= */ 0);
 }
 
+size_t resp_wait_places_size(uint32_t key_count) { return key_count * sizeof(struct wait_place); }
+
+size_t resp_wait_lines_size(const struct resp_engine *e, struct resp_op *op, uint32_t key_count)
+{
+	enum { CORE_WAIT_SIZE = 512 };
+	const size_t fixed_size =
+		sizeof(struct wait_key) + sizeof(struct wait_line) + sizeof(struct resp_request) + CORE_WAIT_SIZE;
+
+	size_t size = 0;
+	for (uint32_t i = 0; i < key_count; i++) {
+		const struct txn_step step = op->events->step(op, i);
+		if (!find_key(e, step.bucket, step.key))
+			size += fixed_size + 2 * step.key.size;
+	}
+	return size;
+}
+
 bool resp_wait_begin(struct resp_engine *e, struct resp_waiter *w)
 {
 	KV_ASSERT(w->key_count > 0 && w->key_count <= w->op->step_count && w->deadline_us != 0);

@@ -64,6 +64,12 @@ struct resp_waiter {
 	uint32_t losses;
 };
 
+/** The memory of a waiter for KEY_COUNT keys, which its owner charges. */
+size_t resp_wait_places_size(uint32_t key_count);
+
+/** About what the node would charge if it began to wait for the first KEY_COUNT keys of OP. A key that others wait for costs nothing. */
+size_t resp_wait_lines_size(const struct resp_engine *e, struct resp_op *op, uint32_t key_count);
+
 /** True if the owner is to make an attempt now, as after that event. */
 MUST_USE bool resp_wait_begin(struct resp_engine *e, struct resp_waiter *w);
 

@@ -12,11 +12,17 @@ struct resp_block {
 	struct resp_call *call;
 	struct resp_waiter waiter;
 	struct loop_timer check;
-	bool is_counted; /* in blocked_clients */
-	bool was_gone;   /* its client, at the last check */
+	size_t reserved_size; /* for its lines, until it has joined them */
+	bool is_counted;      /* in blocked_clients */
+	bool was_gone;        /* its client, at the last check */
 };
 
 static struct resp_block *block_of(struct resp_waiter *w) { return container_of(w, struct resp_block, waiter); }
+
+static void reserve(struct resp_block *b, size_t size)
+{
+	budget_settle(conn_budget(b->call->session->conn), BUDGET_KEPT, &b->reserved_size, size);
+}
 
 void resp_block_free(struct resp_block *block)
 {
@@ -25,6 +31,7 @@ void resp_block_free(struct resp_block *block)
 	resp_stats_add(&block->call->session->shared->stats.blocked, 0 - (uint64_t)block->is_counted);
 	conn_await_end(block->call->session->conn, false);
 	resp_wait_end(&block->waiter);
+	reserve(block, 0);
 	loop_timer_release(&block->check);
 	free(block);
 }
@@ -94,6 +101,7 @@ static void suspend(struct resp_block *b)
 {
 	resp_stats_add(&b->call->session->shared->stats.blocked, !b->is_counted);
 	b->is_counted = true;
+	reserve(b, 0);
 	resp_call_suspend(b->call);
 }
 
@@ -112,6 +120,12 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 	struct resp_session *s = call->session;
 	if (call->failed || call->queued || !resp_gate_admit_steps(call))
 		return;
+
+	size_t lines_size = resp_wait_lines_size(&s->shared->engine, &call->op, key_count);
+	resp_call_charge(call, resp_wait_places_size(key_count));
+	if (!resp_call_keep(call, lines_size))
+		return;
+
 	KV_ASSERT(call == s->barrier && call->op.strong);
 	call->op.policy.available = false;
 	bool is_endless = timeout_ms == 0 || timeout_ms > TTL_MS_MAX;
@@ -132,6 +146,7 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 		resp_tracking_note(call, call);
 	conn_await_end(s->conn, true);
 	check_later(b);
+	reserve(b, lines_size);
 	if (resp_wait_begin(&s->shared->engine, &b->waiter))
 		submit(b);
 	else

@@ -69,10 +69,31 @@ struct resp_call *resp_call_of(struct resp_session *s, const struct slice *argv,
 	return copy;
 }
 
+static enum budget_use use_of(const struct resp_call *call) { return call->is_kept ? BUDGET_KEPT : BUDGET_INPUT; }
+
 void resp_call_charge(struct resp_call *call, size_t size)
 {
 	charge(call, size);
-	budget_charge(conn_budget(call->session->conn), BUDGET_INPUT, size);
+	budget_charge(conn_budget(call->session->conn), use_of(call), size);
+}
+
+bool resp_call_keep(struct resp_call *call, size_t more)
+{
+	struct budget *budget = conn_budget(call->session->conn);
+	size_t size = call->size - call->reply_charge;
+	KV_ASSERT(!call->is_kept);
+
+	if (size + more > MEMORY_TRIFLE_SIZE && !budget_may_keep(budget, size + more)) {
+		resp_call_fail(call,
+			       "TRYAGAIN the node has no memory for more blocked commands of this size; retry "
+			       "later, or raise limits.memory");
+		return false;
+	}
+
+	budget_refund(budget, BUDGET_INPUT, size);
+	budget_charge(budget, BUDGET_KEPT, size);
+	call->is_kept = true;
+	return true;
 }
 
 void resp_call_charge_reply(struct resp_call *call)
@@ -96,7 +117,7 @@ void resp_call_free(struct resp_call *call)
 	resp_stats_add(&s->shared->stats.misses, call->misses);
 	KV_ASSERT(s->size >= call->size);
 	s->size -= call->size;
-	budget_refund(conn_budget(s->conn), BUDGET_INPUT, call->size - call->reply_charge);
+	budget_refund(conn_budget(s->conn), use_of(call), call->size - call->reply_charge);
 	budget_settle(conn_budget(s->conn), BUDGET_KEPT, &call->reply_charge, 0);
 	ilist_remove(&call->link);
 	if (call->audit)

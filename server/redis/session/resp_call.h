@@ -105,6 +105,8 @@ struct resp_call {
 	usec_t waiting_us; /* see resp_call_has_time */
 	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */
 	bool begun;       /* it has passed the rate limits */
+	bool has_result;  /* of a query */
+	bool is_kept;     /* see resp_call_keep */
 	bool throttled;   /* one of them has refused it, which says nothing about a quorum */
 	bool unnamed;     /* see resp_naming_delays */
 	uint32_t pending; /* see resp_call_suspend */
@@ -178,6 +180,9 @@ void resp_call_fail_arity(struct resp_call *call);
 
 /** Accounts for SIZE more bytes that the call holds. */
 void resp_call_charge(struct resp_call *call, size_t size);
+
+/** CALL is about to wait for as long as its client likes, which will take MORE bytes. False, with the call failed, if the node has no memory for that. */
+MUST_USE bool resp_call_keep(struct resp_call *call, size_t more);
 
 /** Accounts for the present size of `reply`. */
 void resp_call_charge_reply(struct resp_call *call);

@@ -7,10 +7,6 @@
 #include "server/redis/syntax/resp_classes.h"
 #include "server/shard/gate.h"
 
-enum {
-	SUBSCRIPTIONS_SHARE = 6
-}; /* in eighths of limits.memory. They never go away by themselves, so they cannot wait */
-
 static struct resp_subscription *first_of(const struct ilist *list)
 {
 	struct ilink *link = ilist_first(list);
@@ -344,8 +340,7 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kin
 	KV_ASSERT((kind == TOPIC_PATTERN) == (glob != NULL));
 	size_t size =
 		memory_for(s, name, glob) + (scope->watched || scope->is_wildcard ? resp_watch_size(scope) : 0);
-	if ((scope->watched && s->notify.held >= CONN_POLLS_MAX) ||
-	    !budget_use_is_within(conn_budget(s->conn), BUDGET_KEPT, size, SUBSCRIPTIONS_SHARE)) {
+	if ((scope->watched && s->notify.held >= CONN_POLLS_MAX) || !budget_may_keep(conn_budget(s->conn), size)) {
 		free(glob);
 		return NULL;
 	}

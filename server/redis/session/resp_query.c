@@ -23,6 +23,13 @@ static bool build(struct resp_request *r, struct msg *m)
 	struct resp_call *call = r->owner;
 	struct resp_session *s = call->session;
 	usec_t wait_us = 0;
+	/* A flush reads before it writes. */
+	enum presence presence = r->is_sequel || !(call->command->flags & RESP_WRITE)
+					 ? PRESENCE_SEEN
+					 : resp_pipeline_presence(&s->pipeline, resp_engine_now_us(r->engine));
+	if (resp_request_awaits_presence(r, presence))
+		return false;
+
 	if (!call->failed)
 		prepare(call, r, m);
 	if (!call->failed && !call->plan->for_the_node)
@@ -44,6 +51,9 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	struct resp_call *call = r->owner;
 	struct msg_result result = reply->result;
 	result.in_doubt = r->in_doubt;
+	if (!call->has_result)
+		resp_request_continue_all(&call->session->requests);
+	call->has_result = true;
 	if (!call->failed && r->data && scan_pager_fall_back(r->data, result.status))
 		call->plan->no_index(call);
 	else if (status_class(result.status) != STATUS_DONE)
@@ -76,6 +86,7 @@ void resp_query_start(struct resp_call *call, uint16_t opcode, struct scan_pager
 	s->pipeline.user = resp_call_user(call);
 	struct resp_request *r = resp_pipeline_request(&s->pipeline, opcode, &events, call);
 	r->data = pager;
+	r->is_sequel = call->has_result;
 	r->memory.room = &s->room;
 	s->room.held = call->size;
 	ilist_push_back(&s->requests, &r->link);

@@ -42,6 +42,11 @@ static bool is_unread(const struct resp_pipeline *p)
 	return conn_is_backlogged(container_of(p, const struct resp_session, pipeline)->conn);
 }
 
+static enum presence presence(const struct resp_pipeline *p, usec_t at_us)
+{
+	return conn_presence(container_of(p, const struct resp_session, pipeline)->conn, at_us);
+}
+
 static bool awaits_bucket(struct resp_op *op, uint32_t bucket, enum resp_need need)
 {
 	return resp_naming_delays(container_of(op, struct resp_call, op), bucket, need);
@@ -63,6 +68,7 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	resp_room_init(&s->room, &s->shared->engine);
 	s->pipeline.client = s->id;
 	s->pipeline.is_unread = is_unread;
+	s->pipeline.presence = presence;
 	s->pipeline.awaits_bucket = awaits_bucket;
 	loop_timer_init(&s->pause, &shard->loop, on_pause, s);
 	resp_notify_init(s);
@@ -173,8 +179,8 @@ bool resp_session_is_full(const struct resp_session *s)
 
 void resp_session_pace_input(struct resp_session *s)
 {
-	s->pipeline.is_deserted = s->conn->input_ended;
-	conn_expect(s->conn, s->parser.expected_size, resp_multi_size(s));
+	size_t argv_size = s->parser.count * sizeof(struct slice);
+	conn_expect(s->conn, s->parser.expected_size + argv_size, resp_multi_size(s));
 	conn_hold(s->conn, resp_session_is_full(s));
 }
 

@@ -57,18 +57,29 @@ static void on_admitted(struct admission_ticket *ticket, bool admitted)
 static bool admit(struct resp_request *r)
 {
 	struct admission *a = &shared_of(r->engine)->shard->intake.admission;
-	enum admission_class class = gate_class(r->opcode);
+	enum admission_class class = gate_class(r->opcode, r->key_count);
 	if (admission_is_open(a, class))
 		return true;
-	hosted_of(r)->ticket = (struct admission_ticket){
-		.class = class, .lane = ADMISSION_STREAM, .stale_us = USEC_NEVER, .call = on_admitted};
+	hosted_of(r)->ticket = (struct admission_ticket){.class = class,
+							 .key_count = r->key_count,
+							 .arrived_us = clock_mono_us(),
+							 .lane = ADMISSION_STREAM,
+							 .stale_us = USEC_NEVER,
+							 .call = on_admitted};
 	admission_wait(a, &hosted_of(r)->ticket);
+	shared_of(r->engine)->shard->conns.clients_wait = true;
 	return false;
 }
 
 static void withdraw(struct resp_request *r)
 {
-	admission_cancel(&shared_of(r->engine)->shard->intake.admission, &hosted_of(r)->ticket);
+	struct admission *a = &shared_of(r->engine)->shard->intake.admission;
+
+	/* The requests of a pipeline are withdrawn when its client has gone. The others also end for reasons of their own. */
+	if (r->pipeline)
+		admission_desert(a, &hosted_of(r)->ticket, clock_mono_us());
+	else
+		admission_cancel(a, &hosted_of(r)->ticket);
 }
 
 static void on_answered(struct node_waiter *waiter, const struct msg *reply)
@@ -81,7 +92,9 @@ static void send_request(struct resp_request *r, const struct msg *m)
 	struct shard *s = shared_of(r->engine)->shard;
 	struct hosted *h = hosted_of(r);
 	usec_t sent_us = clock_mono_us();
-	struct node_origin origin = gate_enter(s, NULL, m, r->retries == RETRIES_NONE ? 0 : r->opcode, sent_us);
+	bool is_admitted = r->retries != RETRIES_NONE && opcode_has(r->opcode, IS_OPERATION);
+	enum admission_class class = is_admitted ? gate_class(r->opcode, r->key_count) : GATE_UNADMITTED;
+	struct node_origin origin = gate_enter(s, NULL, m, class, sent_us);
 	h->waiter.answered = on_answered;
 	origin.waiter = &h->waiter;
 	origin.client = r->pipeline ? r->pipeline->client : 0;

@@ -28,8 +28,7 @@
 #define RESP_SILENCE_US         (3 * USEC_PER_SEC) /* after an EXEC that failed, until the connection is closed */
 
 /* One request, with its retries. */
-#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* a large one has twice request_extra_ms more */
-#define RESP_DESERTED_US USEC_PER_SEC /* for which a read waits for memory if its client has closed its side */
+#define RESP_DEADLINE_US (10 * USEC_PER_SEC)  /* a large one has twice request_extra_ms more */
 #define RESP_DOUBT_US    (300 * USEC_PER_SEC) /* if it may have removed what its reply returns */
 
 /* Channels. */

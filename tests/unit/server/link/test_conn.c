@@ -87,6 +87,7 @@ static const struct conn_events events = {.hello = on_hello, .message = on_messa
 static void after_round(void *data)
 {
 	workspace_serve(&host->desk);
+	conn_set_read_in_turn(&host->conns);
 	conn_set_flush(&host->conns);
 	workspace_hand_out(&host->budget);
 }

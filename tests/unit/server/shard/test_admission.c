@@ -66,7 +66,8 @@ static struct outcome flood(struct load load, int seconds)
 		}
 		for (; admission_is_open(&a, load.class); entered++) {
 			free_us = MAX(free_us, now_us) + load.service_us;
-			running[entered % COUNT_MAX].pass = admission_enter(&a, load.class, load.size, now_us);
+			running[entered % COUNT_MAX].pass =
+				admission_enter(&a, load.class, load.size, /* key_count= */ 1, now_us);
 			running[entered % COUNT_MAX].end_us = free_us + load.network_us;
 		}
 	}
@@ -123,8 +124,10 @@ static void the_window_recovers_from_a_slow_disk_within_seconds(void **state)
 static void some_slow_requests_do_not_shrink_the_window(void **state)
 {
 	for (int i = 0; i < 100; i++, now_us += 10 * MS) {
-		struct admission_pass slow = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us - 60 * MS);
-		struct admission_pass quick = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us - MS);
+		struct admission_pass slow =
+			admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us - 60 * MS);
+		struct admission_pass quick =
+			admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us - MS);
 		admission_leave(&a, &quick, /* served= */ true, 0, now_us);
 		admission_leave(&a, &slow, /* served= */ i % 2, 0, now_us);
 	}
@@ -135,9 +138,11 @@ static void time_outs_shrink_the_window_despite_quick_errors(void **state)
 {
 	a.windows[ADMISSION_WRITE].limit = ADMISSION_WINDOW_IDLE;
 	for (int i = 0; i < 20; i++) {
-		struct admission_pass slow = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+		struct admission_pass slow =
+			admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us);
 		now_us += USEC_PER_SEC;
-		struct admission_pass invalid = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+		struct admission_pass invalid =
+			admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us);
 		admission_leave(&a, &invalid, /* served= */ false, 0, now_us);
 		admission_leave(&a, &slow, /* served= */ false, 0, now_us);
 		now_us += 50 * MS;
@@ -148,7 +153,7 @@ static void time_outs_shrink_the_window_despite_quick_errors(void **state)
 static void stalled_writes_do_not_hold_up_reads(void **state)
 {
 	for (unsigned i = 0; i < ADMISSION_COUNT_MIN; i++)
-		(void)admission_enter(&a, ADMISSION_WRITE, 16 << 20, now_us);
+		(void)admission_enter(&a, ADMISSION_WRITE, 16 << 20, /* key_count= */ 1, now_us);
 	assert_false(admission_has_room(&a, ADMISSION_WRITE));
 	assert_true(admission_is_open(&a, ADMISSION_READ));
 }
@@ -167,7 +172,7 @@ static long next(void)
 {
 	struct admission_ticket *ticket = admission_next(&a, now_us);
 	assert_non_null(ticket);
-	struct admission_pass pass = admission_enter(&a, ticket->class, ticket->size, now_us);
+	struct admission_pass pass = admission_enter(&a, ticket->class, ticket->size, /* key_count= */ 1, now_us);
 	admission_leave(&a, &pass, /* served= */ false, 0, now_us);
 	return ticket - tickets;
 }
@@ -256,7 +261,7 @@ static void retries_in_doubt_start_in_order_beside_a_standing_queue(void **state
 
 static uint32_t reported_backlog_ms(void)
 {
-	struct admission_pass pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+	struct admission_pass pass = admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us);
 	admission_leave(&a, &pass, /* served= */ false, 0, now_us);
 	return pass.backlog_ms;
 }
@@ -275,7 +280,7 @@ static void a_long_wait_of_native_requests_is_reported(void **state)
 static void tickets_expire_by_their_own_deadlines(void **state)
 {
 	for (unsigned i = 0; i < ADMISSION_COUNT_MIN; i++)
-		(void)admission_enter(&a, ADMISSION_WRITE, 16 << 20, now_us);
+		(void)admission_enter(&a, ADMISSION_WRITE, 16 << 20, /* key_count= */ 1, now_us);
 	assert_true(admission_due_us(&a) == USEC_NEVER);
 	for (int i = 0; i < 3; i++) {
 		queue(i, ADMISSION_PIPELINED, USEC_NEVER);
@@ -296,7 +301,8 @@ static void a_round_of_the_loop_is_bounded(void **state)
 	unsigned count = 0;
 	for (; admission_is_open(&a, ADMISSION_WRITE); count++) {
 		assert_true(count < ADMISSION_ROUND_MAX);
-		struct admission_pass pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+		struct admission_pass pass =
+			admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us);
 		admission_leave(&a, &pass, /* served= */ true, 0, now_us);
 	}
 	queue(0, ADMISSION_LIGHT, USEC_NEVER);
@@ -306,19 +312,60 @@ static void a_round_of_the_loop_is_bounded(void **state)
 	assert_int_equal(next(), 0);
 }
 
+static void wide_requests_count_by_their_keys_and_leave_room_for_small_ones(void **state)
+{
+	unsigned count = 0;
+	for (; admission_is_open(&a, ADMISSION_WIDE_WRITE); count++)
+		(void)admission_enter(&a, ADMISSION_WIDE_WRITE, SMALL, /* key_count= */ 1000, now_us);
+
+	assert_int_equal(count, ADMISSION_WIDE_COUNT_MIN);
+	assert_true(admission_is_open(&a, ADMISSION_WRITE));
+}
+
+static void streams_go_newest_first_while_clients_give_up_and_the_oldest_still_gets_turns(void **state)
+{
+	for (int i = 0; i < TICKETS; i++)
+		queue(i, ADMISSION_STREAM, USEC_NEVER);
+	now_us += USEC_PER_SEC;
+	admission_desert(&a, &tickets[0], now_us);
+
+	for (unsigned i = 1; i < ADMISSION_TURN; i++)
+		assert_int_equal(next(), TICKETS - i);
+	assert_int_equal(next(), 1);
+
+	now_us += ADMISSION_MEMORY_US;
+	assert_int_equal(next(), 2);
+}
+
+static void a_request_with_little_time_is_too_late_only_while_others_queue(void **state)
+{
+	flood((struct load){ADMISSION_WRITE, SMALL, 0, 100, 2 * MS}, 2);
+	assert_false(admission_is_too_late(&a, ADMISSION_WRITE, /* key_count= */ 1, 50 * MS, now_us));
+
+	queue(0, ADMISSION_PIPELINED, USEC_NEVER);
+	now_us += ADMISSION_WARN_US;
+	admission_leave(&a, &running[ended++ % COUNT_MAX].pass, /* served= */ true, 0, now_us);
+	while (!admission_has_room(&a, ADMISSION_WRITE))
+		admission_leave(&a, &running[ended++ % COUNT_MAX].pass, /* served= */ true, 0, now_us);
+	assert_true(reported_backlog_ms() > 0);
+
+	assert_true(admission_is_too_late(&a, ADMISSION_WRITE, /* key_count= */ 1, 50 * MS, now_us));
+	assert_false(admission_is_too_late(&a, ADMISSION_WRITE, /* key_count= */ 1, USEC_PER_SEC, now_us));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 static void one_huge_request_leaves_room_for_small_ones(void **state)
 {
 	enum { HUGE_SIZE = 8 << 20, SMALL_COUNT = 50 };
-	running[0].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, now_us);
+	running[0].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, /* key_count= */ 1, now_us);
 	for (int i = 1; i <= SMALL_COUNT; i++) {
 		admission_round(&a);
 		assert_true(admission_is_open(&a, ADMISSION_WRITE));
-		running[i].pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+		running[i].pass = admission_enter(&a, ADMISSION_WRITE, SMALL, /* key_count= */ 1, now_us);
 	}
 
-	running[SMALL_COUNT + 1].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, now_us);
+	running[SMALL_COUNT + 1].pass = admission_enter(&a, ADMISSION_WRITE, HUGE_SIZE, /* key_count= */ 1, now_us);
 	admission_round(&a);
 	assert_false(admission_is_open(&a, ADMISSION_WRITE));
 }
@@ -347,6 +394,9 @@ int main(void)
 		TEST(tickets_expire_by_their_own_deadlines),
 		TEST(one_huge_request_leaves_room_for_small_ones),
 		TEST(a_round_of_the_loop_is_bounded),
+		TEST(wide_requests_count_by_their_keys_and_leave_room_for_small_ones),
+		TEST(streams_go_newest_first_while_clients_give_up_and_the_oldest_still_gets_turns),
+		TEST(a_request_with_little_time_is_too_late_only_while_others_queue),
 	};
 	return test_run("admission", tests);
 }
