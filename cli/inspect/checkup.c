@@ -203,6 +203,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->ledger_entries = survey_counter(answer, "ledger_entries");
 	n->ledger_dropped = survey_counter(answer, "ledger_dropped");
 	n->overloaded = growth(before, answer, "ops_overloaded");
+	n->delayed = growth(before, answer, "requests_delayed");
+	n->memory_waiting = MIN(survey_counter(before, "memory_waiting"), survey_counter(answer, "memory_waiting"));
 	n->damaged = survey_counter(answer, "records_corrupt");
 	n->data_bytes = survey_counter(answer, "trees_building") == 0 ? survey_counter(answer, "data_bytes") : 0;
 	background_words(answer, before, &c->asked[i].background);

@@ -137,7 +137,9 @@ struct doctor_node {
 	const char *purge_blocked_by;
 
 	uint64_t ledger_entries, ledger_dropped;
-	uint64_t overloaded; /* requests refused since the first look */
+	uint64_t overloaded;     /* requests refused since the first look */
+	uint64_t delayed;        /* requests that have waited long for admission since then */
+	uint64_t memory_waiting; /* requests that wait for memory at both looks, at least */
 };
 
 /** The heartbeats of TO arrive at FROM, but those of FROM do not arrive at TO. */

@@ -176,6 +176,7 @@ void check_hints(const struct doctor_survey *s, const struct rule *rule, struct 
 			   (unsigned long long)n->hints_pending, text_plural(n->hints_pending), n->name);
 		if (n->hints_growth > 0)
 			buf_printf(&f->what, " (up by %lld in the last second)", (long long)n->hints_growth);
+		doctor_suspect_load(s, f);
 		buf_printf(&f->next,
 			   "%s cannot keep up with hinted handoff; check its load and disk, and see kvctl hint ls",
 			   n->name);
@@ -410,6 +411,42 @@ void check_load(const struct doctor_survey *s, const struct rule *rule, struct d
 		buf_printf(&f->what, "%s is overloaded and refused %llu request%s in the last second", n->name,
 			   (unsigned long long)n->overloaded, text_plural(n->overloaded));
 		buf_append_str(&f->next, "inspect its load with kvctl top; reduce the request rate, or add nodes");
+	}
+}
+
+static bool delays_requests(const struct doctor_node *n) { return n->delayed > 0 || n->memory_waiting > 0; }
+
+void check_delays(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->overloaded > 0 || !delays_requests(n))
+			continue;
+
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s is overloaded: ", n->name);
+		buf_append_str(&f->next, "inspect its load with kvctl top; reduce the request rate, or add nodes");
+		if (n->memory_waiting > 0) {
+			buf_append_str(&f->what, "requests are waiting for memory");
+			buf_append_str(&f->next, ", or raise limits.memory");
+		} else {
+			buf_printf(&f->what, "%ju request%s had to wait for a turn in the last second",
+				   (uintmax_t)n->delayed, text_plural(n->delayed));
+		}
+	}
+}
+
+void doctor_suspect_load(const struct doctor_survey *s, struct doctor_finding *f)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->overloaded > 0 || delays_requests(n)) {
+			buf_printf(
+				&f->next,
+				"%s is overloaded, which can cause this, so reduce the load first; if it persists, ",
+				n->name);
+			return;
+		}
 	}
 }
 

@@ -316,6 +316,7 @@ void check_cpu(const struct doctor_survey *s, const struct rule *rule, struct do
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s is short of CPU: unlike the other nodes, it stands still most of the time",
 			   n->name);
+		doctor_suspect_load(s, f);
 		buf_printf(&f->next,
 			   "check %s's CPU limit (cpu.stat of its cgroup), swapping, and what else runs there",
 			   n->name);
@@ -331,6 +332,7 @@ void check_link_speed(const struct doctor_survey *s, const struct rule *rule, st
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's link is slow: it keeps delaying heartbeats from all other nodes",
 			   n->name);
+		doctor_suspect_load(s, f);
 		buf_printf(
 			&f->next,
 			"check %s's network for packet loss and saturation (ss -ti, ip -s link); if it is in another region, give it a zone of its own",
@@ -352,6 +354,7 @@ void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, st
 		}
 		if (n->write_stopped)
 			buf_append_str(&f->what, "; the storage engine is stalling writes until it catches up");
+		doctor_suspect_load(s, f);
 		buf_printf(&f->next, "check %s's disk (iostat -x 1) and what else is using it", n->name);
 	}
 }

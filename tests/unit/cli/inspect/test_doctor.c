@@ -495,6 +495,23 @@ static void rules_about_changes_and_load(void **state)
 		     "n2 is overloaded and refused 41 requests in the last second", "kvctl top");
 }
 
+static void overload_is_named_before_what_it_causes(void **state)
+{
+	make_healthy();
+	nodes[0].memory_waiting = 3;
+	assert_found("load.delayed", DOCTOR_WARNING, "n1", "n1 is overloaded: requests are waiting for memory",
+		     "limits.memory");
+
+	make_healthy();
+	nodes[0].delayed = 7;
+	nodes[1].disk_slow = true;
+	CLEANUP(doctor_release) struct doctor d;
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 2);
+	assert_string_equal(d.findings[0].rule, "load.delayed");
+	assert_non_null(strstr(buf_cstr(&d.findings[1].next), "n1 is overloaded"));
+}
+
 static void the_worst_comes_first(void **state)
 {
 	make_healthy();
@@ -620,6 +637,7 @@ int main(void)
 		cmocka_unit_test(rules_about_copies),
 		cmocka_unit_test(a_partition_that_is_far_larger_is_named_once),
 		cmocka_unit_test(rules_about_changes_and_load),
+		cmocka_unit_test(overload_is_named_before_what_it_causes),
 		cmocka_unit_test(the_worst_comes_first),
 		cmocka_unit_test(rules_about_voters),
 		cmocka_unit_test(two_zones_that_share_the_quorums_are_explained),
