@@ -26,6 +26,11 @@ Every command takes the connection flags, unless it is marked "Local". The defau
 # A link to a page, and the commands that it explains.
 EXPLAINED = {
     '[Collections outside Redis](../guide/collections.md)': ('do',),
+    '[Concepts](../guide/concepts.md#strong)': ('cas', 'append', 'outcome'),
+    '[Many keys](../guide/concepts.md#many-keys)': ('mget', 'mput'),
+    '[Recipes](../guide/recipes.md)': ('elect', 'saga show'),
+    '[Monitoring](../guide/monitoring.md#routine-checks)': ('doctor',),
+    '[Shell](kvctl.md#shell)': ('shell',),
     '[Transaction documents](transactions.md)': ('txn',),
     '[Scanning keys](../guide/scans.md)': ('scan',),
     '[Losers](../guide/availability.md#look-after-losers)': ('ledger restore', 'ledger dismiss'),
@@ -41,15 +46,17 @@ EXPLAINED = {
     '[The stop check](http.md#the-stop-check)': ('node ok-to-stop',),
     '[Hinted handoff](../internals/replication.md#hinted-handoff)': ('hint ls',),
     '[Lost pages](large-collections.md#lost-pages)': ('repair collections',),
-    '[Backups](../guide/backups.md)': ('backup create',),
+    '[Backups](../guide/backups.md)': ('backup create', 'backup ls'),
     '[Restore rules](restores.md)': ('backup verify', 'backup restore'),
     '[Continuous backup](../guide/archive.md)': ('archive run', 'archive restore', 'archive promote', 'archive end'),
     '[Archives](archive.md)': ('archive ls', 'archive verify'),
-    '[Upgrading](../guide/upgrading.md)': ('upgrade finalize',),
-    '[Configuration](configuration.md#changing-settings-while-a-node-runs)': ('config set', 'log level'),
+    '[Upgrading](../guide/upgrading.md)': ('upgrade status', 'upgrade finalize'),
+    '[Configuration](configuration.md#changing-settings-while-a-node-runs)': ('config set', 'config diff',
+                                                                              'log level'),
     '[Recovery](../guide/recovery.md#unsafe-recovery)': ('unsafe recover',),
     '[Buckets](../guide/buckets.md)': ('bucket create', 'bucket set', 'bucket ls', 'bucket drop'),
-    '[Users and access](../guide/security.md)': ('user set', 'user grant', 'role grant', 'auth enable'),
+    '[Users and access](../guide/security.md)': ('user add', 'user passwd', 'user set', 'user grant', 'role grant',
+                                                 'auth enable'),
     '[Contexts](kvctl.md#contexts)': ('ctx add',),
 }
 PAGE_OF = {name: page for page, names in EXPLAINED.items() for name in names}
