@@ -105,6 +105,7 @@ struct conn_socket {
 	usec_t moved_us;        /* when that output last advanced */
 	usec_t used_us;         /* when it last had much input */
 	uint32_t grown_size, unchecked_size;
+	uint32_t resumed_count; /* times that the present output has gone on after a pause */
 	bool is_narrowed;
 };
 

@@ -19,7 +19,8 @@
 enum {
 	UNCOUNTED_SIZE = 1024, /* of input that is not worth a charge */
 	BACKLOG_FACTOR = 4, /* a subscriber may be behind by so many times the memory that is left for messages */
-	LEASE_PARTS = 16,   /* a lease holds while so many times CONN_LEASE_US would do for the whole request */
+	STEADY_RESUMPTIONS = 3, /* fewer also happen while the buffer of a client that reads nothing fills */
+	LEASE_PARTS = 16,       /* a lease holds while so many times CONN_LEASE_US would do for the whole request */
 	SILENT_SIZE =
 		CONN_INPUT_SIZE_MIN / (CONN_INPUT_US / CONN_SILENT_US), /* less input in that time is silence */
 };
@@ -371,6 +372,10 @@ static bool are_replies_in_the_way(const struct budget *budget)
 /** The output of C has stood still for STILL_US, which is CONN_UNREAD_US or more. */
 static void check_output(struct conn *c, usec_t still_us, bool is_in_the_way)
 {
+	/* A client's kernel reports what was read only in large steps, so a steady reader seems to pause again and again. */
+	if (c->socket.resumed_count >= STEADY_RESUMPTIONS && still_us < CONN_FULL_US)
+		return;
+
 	bool is_too_large = !c->stream && c->out.size > c->set->config.output_max;
 	bool is_unfair = c->out.size + c->socket.output_size > CONN_OUTPUT_FAIR || still_us >= CONN_STALL_US;
 	if (!is_too_large && !(is_in_the_way && !c->is_pushed && is_unfair))

@@ -13,6 +13,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include "base/clock.h"
 #include "server/link/conn.h"
 
 enum {
@@ -126,9 +127,17 @@ static void narrow_idle_windows(struct conn_set *set, usec_t now_us)
 
 /* ---- Output ---- */
 
+/** The output of C advances, before conn_note_progress. */
+static void count_resumption(struct conn *c)
+{
+	if (c->watch == &c->set->stall_watch && clock_mono_us() >= c->watched_us + CONN_AHEAD_US)
+		c->socket.resumed_count++;
+}
+
 void conn_socket_note_output(struct conn *c, size_t size)
 {
 	struct conn_socket *s = &c->socket;
+	count_resumption(c);
 	s->unmeasured_size += size;
 	if (s->unmeasured_size >= MEASURED_SIZE && c->kind != HELLO_PEER && !ilink_is_linked(&s->output_link))
 		ilist_push_back(&c->set->sending, &s->output_link);
@@ -141,14 +150,18 @@ static void measure_output(struct conn *c, usec_t now_us)
 	bool has_shrunk = size < s->output_size;
 	if (has_shrunk || s->unmeasured_size > 0)
 		s->moved_us = now_us;
-	if (has_shrunk)
+	if (has_shrunk) {
+		count_resumption(c);
 		conn_note_progress(c);
+	}
 
 	s->output_size = size;
 	s->unmeasured_size = 0;
 	conn_charge_output(c);
-	if (size == 0)
+	if (size == 0) {
+		s->resumed_count = 0;
 		ilist_remove(&s->output_link);
+	}
 }
 
 void conn_socket_check_times(struct conn_set *set, usec_t now_us)
