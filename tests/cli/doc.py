@@ -54,11 +54,12 @@ EXPLAINED = {
     '[Upgrading](../guide/upgrading.md)': ('upgrade status', 'upgrade finalize'),
     '[Configuration](configuration.md#changing-settings-while-a-node-runs)': ('config get', 'config set',
                                                                               'config diff', 'log level'),
+    '[Configuration](configuration.md)': ('config check',),
     '[Recovery](../guide/recovery.md#unsafe-recovery)': ('unsafe recover',),
     '[Buckets](../guide/buckets.md)': ('bucket create', 'bucket set', 'bucket ls', 'bucket drop'),
     '[Users and access](../guide/security.md)': ('user add', 'user passwd', 'user set', 'user grant', 'role grant',
                                                  'auth enable'),
-    '[Troubleshooting](../guide/troubleshooting.md#a-key-looks-wrong)': ('explain',),
+    '[Troubleshooting](../guide/troubleshooting.md#a-key-looks-wrong)': ('explain', 'repair run'),
     '[Incomplete restores](restores.md#incomplete-restores)': ('backup abandon',),
     '[Contexts](kvctl.md#contexts)': ('ctx add',),
 }
