@@ -54,7 +54,6 @@ EXPLAINED = {
     '[Upgrading](../guide/upgrading.md)': ('upgrade status', 'upgrade finalize'),
     '[Configuration](configuration.md#changing-settings-while-a-node-runs)': ('config get', 'config set',
                                                                               'config diff', 'log level'),
-    '[Configuration](configuration.md)': ('config check',),
     '[Recovery](../guide/recovery.md#unsafe-recovery)': ('unsafe recover',),
     '[Buckets](../guide/buckets.md)': ('bucket create', 'bucket set', 'bucket ls', 'bucket drop'),
     '[Users and access](../guide/security.md)': ('user add', 'user passwd', 'user set', 'user grant', 'role grant',
