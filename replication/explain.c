@@ -9,6 +9,7 @@
 #include "replication/peers/reply_clock.h"
 #include "replication/repair/repair.h"
 #include "replication/replica/acceptor.h"
+#include "replication/replica/lock_table.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/record_cache.h"
 #include "replication/replica/slot.h"
@@ -95,6 +96,8 @@ static void tell_key(struct node_core *core, const struct explain *e, struct msg
 	ret->record = ret->in_memory ? without_bytes(&here) : e->stored;
 	ret->lineage = ret->in_memory ? here.lin_count : e->stored_lineage;
 	ret->writing = slot && slot->write_token > core->write_done;
+	const struct lock_holder *holder = lock_table_holder(core, e->bucket, blob_slice(e->key));
+	ret->is_stuck = holder && holder->is_abandoned;
 	ret->memories = k->mem.count;
 	ret->promised = k->promised;
 	ret->promise = version_max(f->promise, f->fence);

@@ -865,6 +865,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ops_in_flight = core->op_count;
 	ret->txn_in_flight = core->txns->count;
 	ret->txn_lock_queues = core->txns->lock_queues.count + core->lock_table->keys.count;
+	lock_table_count_stuck(core, ret);
 	ret->slots = core->slots->count;
 	ret->slots_evicted = core->slots->evicted;
 	ret->records_cached = core->slots->cache.map.count - core->slots->count;

@@ -197,6 +197,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->held_age_ms = survey_counter(answer, "held_age_ms");
 	n->held_lead_ms = survey_counter(answer, "held_lead_ms");
 	n->txn_writes_lost = survey_counter(answer, "txn_writes_lost");
+	n->txn_locks_stuck = survey_counter(answer, "txn_locks_stuck");
 	n->held_dropped = survey_counter(answer, "held_dropped");
 	n->held_conflicts = survey_counter(answer, "held_conflicts");
 	n->held_losers = survey_counter(answer, "held_losers");

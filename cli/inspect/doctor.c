@@ -96,6 +96,8 @@ static const struct rule rules[] = {
 	 "a held write is on one disk only, and may be dropped once it is older than deletes.keep", check_held},
 	{"held.dropped", DOCTOR_WARNING, "these writes were acknowledged, and did not take effect",
 	 check_held_dropped},
+	{"txn.locks_stuck", DOCTOR_CRITICAL,
+	 "writes and strong reads of these keys fail, although they may have a quorum", check_locks_stuck},
 	{"txn.write_lost", DOCTOR_WARNING, "transactions that committed have taken effect only in part",
 	 check_writes_lost},
 	{"cache.small", DOCTOR_WARNING,

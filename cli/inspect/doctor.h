@@ -121,6 +121,7 @@ struct doctor_node {
 
 	uint64_t held_writes, held_bytes, held_age_ms, held_lead_ms;
 	uint64_t txn_writes_lost; /* since it started */
+	uint64_t txn_locks_stuck;
 	uint64_t held_losers;
 	uint64_t held_conflicts, held_dropped; /* since it started */
 

@@ -273,6 +273,20 @@ void check_writes_lost(const struct doctor_survey *s, const struct rule *rule, s
 	}
 }
 
+void check_locks_stuck(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->txn_locks_stuck == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has %llu key%s locked by a transaction that lost a quorum while deciding",
+			   n->name, (unsigned long long)n->txn_locks_stuck, text_plural(n->txn_locks_stuck));
+		buf_append_str(&f->next,
+			       "bring the missing nodes back; txn.locks_stuck in the node's log names a key");
+	}
+}
+
 void check_hint_overflow(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	for (size_t i = 0; i < s->node_count; i++) {

@@ -37,8 +37,9 @@ doctor_check check_majority, check_down, check_crash_loop, check_reach, check_re
 /* cli/inspect/doctor_cluster.c */
 doctor_check check_copies, check_voters, check_voters_zone, check_balance, check_partition_size, check_hints,
 	check_hint_overflow, check_held, check_held_dropped, check_held_conflicts, check_held_losers,
-	check_writes_lost, check_unverified, check_purge, check_ledger, check_moves, check_paused, check_staged,
-	check_load, check_delays, check_archive, check_restore, check_standby, check_collections, check_shards;
+	check_writes_lost, check_locks_stuck, check_unverified, check_purge, check_ledger, check_moves,
+	check_paused, check_staged, check_load, check_delays, check_archive, check_restore, check_standby,
+	check_collections, check_shards;
 
 /** Begins the next step of F, which looks like a fault of a machine, with the load if a node is overloaded. */
 void doctor_suspect_load(const struct doctor_survey *s, struct doctor_finding *f);

@@ -63,6 +63,11 @@ static bool contradicts(const struct explain *x, const struct explain_node *n)
 		n->e.tombstone != x->newest->e.tombstone);
 }
 
+static bool pick_stuck(const struct explain *x, const struct explain_node *n)
+{
+	return n->answers && n->e.is_stuck;
+}
+
 static bool has_majority(const struct explain *x)
 {
 	return x->old_serving * 2 > x->old_count && (!x->moving || x->next_serving * 2 > x->next_count);
@@ -91,17 +96,20 @@ void explain_judge(struct explain *x, const struct explain_node *nodes, size_t c
 	*x = (struct explain){.nodes = nodes, .count = count, .moving = moving};
 	for (size_t i = 0; i < count; i++)
 		count_node(x, &nodes[i]);
-	bool damaged = false, behind = false;
+	bool damaged = false, behind = false, stuck = false;
 	for (size_t i = 0; i < count; i++) {
 		const struct explain_node *n = &nodes[i];
 		damaged |= (is_member(n) && is_damaged(n)) || contradicts(x, n);
 		behind |= explain_is_behind(x, n);
+		stuck |= pick_stuck(x, n);
 		x->holders += x->newest && is_member(n) && has_newest(x, n);
 	}
 	if (damaged)
 		x->state = EXPLAIN_DAMAGED;
 	else if (!has_majority(x))
 		x->state = EXPLAIN_NO_MAJORITY;
+	else if (stuck)
+		x->state = EXPLAIN_LOCKED;
 	else if (behind)
 		x->state = EXPLAIN_BEHIND;
 	else if (x->answering < x->members)
@@ -241,6 +249,14 @@ void explain_words(const struct explain *x, struct buf *out)
 		return;
 	case EXPLAIN_NO_MAJORITY:
 		append_missing_majority(x, out);
+		return;
+	case EXPLAIN_LOCKED:
+		buf_append_str(out, "the key is locked on ");
+		append_names(x, pick_stuck, out);
+		buf_append_str(
+			out,
+			" by a transaction that lost the quorum of another key while deciding; writes and strong "
+			"reads fail until the missing nodes return");
 		return;
 	case EXPLAIN_DAMAGED: {
 		CLEANUP(buf_release) struct buf names = BUF_INIT;
@@ -480,7 +496,8 @@ const char *explain_state_name(enum explain_state state)
 {
 	static const char *const names[] = {
 		[EXPLAIN_AGREE] = "agree",   [EXPLAIN_NOWHERE] = "nowhere",         [EXPLAIN_PARTIAL] = "partial",
-		[EXPLAIN_BEHIND] = "behind", [EXPLAIN_NO_MAJORITY] = "no_majority", [EXPLAIN_DAMAGED] = "damaged"};
+		[EXPLAIN_BEHIND] = "behind", [EXPLAIN_NO_MAJORITY] = "no_majority", [EXPLAIN_DAMAGED] = "damaged",
+		[EXPLAIN_LOCKED] = "locked"};
 	return names[state];
 }
 
@@ -491,6 +508,7 @@ int explain_exit_code(enum explain_state state)
 	case EXPLAIN_NOWHERE:
 		return status_exit_code(KV_NOT_FOUND);
 	case EXPLAIN_NO_MAJORITY:
+	case EXPLAIN_LOCKED:
 		return status_exit_code(KV_UNAVAILABLE);
 	case EXPLAIN_DAMAGED:
 		return CHECK_FAILED;

@@ -16,6 +16,7 @@ enum explain_state {
 	EXPLAIN_BEHIND,      /* a replica lacks the newest version */
 	EXPLAIN_NO_MAJORITY, /* strong requests for it fail */
 	EXPLAIN_DAMAGED,     /* a replica's record is damaged, or two differ under one version */
+	EXPLAIN_LOCKED,      /* by a transaction whose outcome no quorum can tell */
 };
 
 /** A node that was asked. */

@@ -63,6 +63,7 @@ static void fill_explanation(const struct msg *m, struct kv_explanation *ret)
 		.stored_size = e->stored_size,
 		.in_memory = e->in_memory,
 		.writing = e->writing,
+		.is_stuck = e->is_stuck,
 		.lineage = e->lineage,
 		.memories = e->memories,
 		.promised = version_out(e->promised),

@@ -53,6 +53,7 @@ static void set_state(const struct msg_explanation *e, Kv__Explanation *pb)
 	CODEC_SET(pb, stored_size, e->stored_size);
 	CODEC_SET(pb, in_memory, e->in_memory);
 	CODEC_SET(pb, writing, e->writing);
+	CODEC_SET(pb, stuck, e->is_stuck);
 	CODEC_SET(pb, lineage, e->lineage);
 	CODEC_SET(pb, memories, e->memories);
 	CODEC_SET_VERSION(pb, promised, e->promised);
@@ -126,6 +127,7 @@ static void get_state(const Kv__Explanation *pb, struct msg_explanation *e)
 	e->stored_size = pb->stored_size;
 	e->in_memory = pb->in_memory;
 	e->writing = pb->writing;
+	e->is_stuck = pb->stuck;
 	e->record = get_record(pb);
 	e->lineage = pb->lineage;
 	e->memories = pb->memories;

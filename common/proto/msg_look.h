@@ -47,6 +47,7 @@ struct msg_explanation {
 	uint32_t stored_size;      /* bytes on disk */
 	bool in_memory;            /* the record below is the one in memory, which the disk has or will have */
 	bool writing;              /* a write of the key is not durable yet */
+	bool is_stuck;             /* the key is locked by a transaction whose record has no quorum */
 	struct record record;      /* without value and lineage; ver 0: absent or unreadable */
 	uint32_t lineage;          /* how many entries the record's lineage has */
 	uint32_t memories;         /* strong copies that were overwritten here and are remembered */

@@ -112,6 +112,7 @@ struct core_config {
 	X(txn_grouped)      /* transactions that shared their locks and their decision with others */              \
 	X(txn_helped)       /* locks and records that this core set out to end for their coordinator */            \
 	X(txn_lock_queues)  /* gauge: those that it knows of */                                                    \
+	X(txn_locks_stuck)  /* gauge: keys that are locked by a transaction whose record has no quorum */          \
 	X(direct_puts)      /* accepts of strong puts and deletes without a ballot */                              \
 	X(direct_failed)    /* of them that went on by ballots */                                                  \
 	X(copies)           /* strong reads that wrote back */                                                     \
@@ -215,13 +216,25 @@ struct core_config {
 	X(standby_age_ms)     /* of the newest archive mark that is applied; 0: none is */                         \
 	X(clock_waits)        /* requests refused because the clock's limit was not durable yet */
 
-enum { LOST_WRITES_KEPT = 8, LOST_KEY_SIZE_MAX = 100 };
+enum { LOST_WRITES_KEPT = 8, TOLD_KEY_SIZE_MAX = 100 };
+
+/** A key for the log. */
+struct told_key {
+	uint32_t bucket, size;
+	uint8_t start[TOLD_KEY_SIZE_MAX];
+};
+
+static inline struct told_key told_key_of(uint32_t bucket, struct slice key)
+{
+	struct told_key told = {.bucket = bucket, .size = (uint32_t)MIN(key.size, (size_t)TOLD_KEY_SIZE_MAX)};
+	memcpy(told.start, key.data, told.size);
+	return told;
+}
 
 /** A committed write whose delta does not fit the locked value, because an unsafe recovery has lost the real lock. */
 struct lost_write {
 	struct version version;
-	uint32_t bucket, key_size;
-	uint8_t key[LOST_KEY_SIZE_MAX]; /* its start */
+	struct told_key key;
 };
 
 enum { DROPPED_BUCKETS_KEPT = 64 };
@@ -241,6 +254,7 @@ struct core_stats {
 	uint64_t held_lead_ms; /* the most that the clock was found to be ahead of what is held */
 	struct lost_write
 		lost_writes[LOST_WRITES_KEPT]; /* the last of txn_writes_lost, by their number modulo the size */
+	struct told_key stuck_key;             /* one of txn_locks_stuck */
 	uint32_t dropped_buckets
 		[DROPPED_BUCKETS_KEPT]; /* of the last of held_dropped, by their number modulo the size */
 	uint32_t peer_count;

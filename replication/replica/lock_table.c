@@ -62,3 +62,21 @@ uint32_t lock_table_age_ms(const struct node_core *core)
 		return 0;
 	return (uint32_t)MIN((core->now.mono_us - since_us) / USEC_PER_MSEC + 1, (usec_t)UINT32_MAX);
 }
+
+void lock_table_count_stuck(const struct node_core *core, struct core_stats *ret)
+{
+	const struct ilist *holders = &core->lock_table->holders;
+	ret->txn_locks_stuck = 0;
+
+	for (struct ilink *link = ilist_first(holders); link; link = ilist_next(holders, link)) {
+		const struct lock_holder *holder = container_of(link, struct lock_holder, link);
+		if (!holder->is_abandoned)
+			continue;
+
+		for (struct ilink *at = ilist_first(&holder->locks); at; at = ilist_next(&holder->locks, at)) {
+			const struct key_lock *lock = container_of(at, struct key_lock, link);
+			ret->stuck_key = told_key_of(lock->key.bucket, lock->key.key);
+			ret->txn_locks_stuck++;
+		}
+	}
+}

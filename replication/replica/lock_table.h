@@ -95,6 +95,9 @@ bool lock_table_blocks_move(const struct node_core *core, uint16_t partition);
 /** True if the holder of a lock in PARTITION might write a version up to SEAL. */
 bool lock_table_blocks_seal(const struct node_core *core, uint16_t partition, struct version seal);
 
+/** Sets txn_locks_stuck and stuck_key. */
+void lock_table_count_stuck(const struct node_core *core, struct core_stats *ret);
+
 /** The age of the oldest lock or debt, rounded up; 0: there is none. Other replicas may lack what has been committed since. */
 uint32_t lock_table_age_ms(const struct node_core *core);
 

@@ -56,11 +56,19 @@ static void log_lost_writes(const struct core_stats *stats, uint64_t logged)
 	for (uint64_t i = count - MIN(count - logged, (uint64_t)LOST_WRITES_KEPT); i < count; i++) {
 		const struct lost_write *lost = &stats->lost_writes[i % LOST_WRITES_KEPT];
 		log_error(
-			"txn.write_lost", L_U64("bucket", lost->bucket),
-			L_BYTES("key", slice_of(lost->key, lost->key_size)),
+			"txn.write_lost", L_U64("bucket", lost->key.bucket),
+			L_BYTES("key", slice_of(lost->key.start, lost->key.size)),
 			L_STR("action",
 			      "an unsafe recovery has lost the value that a committed transaction changed, so the key keeps an older one; check it and the transaction's other keys"));
 	}
+}
+
+static void log_stuck_locks(const struct core_stats *stats)
+{
+	log_warn("txn.locks_stuck", L_U64("keys", stats->txn_locks_stuck), L_U64("bucket", stats->stuck_key.bucket),
+		 L_BYTES("key", slice_of(stats->stuck_key.start, stats->stuck_key.size)),
+		 L_STR("action",
+		       "a transaction lost the quorum of its record while deciding; bring the missing nodes back"));
 }
 
 /** One line for each bucket of the held writes that were dropped after the first BEFORE. */
@@ -97,7 +105,7 @@ static void publish(struct shard *s)
 		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
 			 L_STR("action", "writes are refused until the clock catches up; see kvctl doctor"));
 	uint64_t dropped = s->status.core.held_dropped, lead_ms = s->status.core.held_lead_ms;
-	uint64_t lost = s->status.core.txn_writes_lost;
+	uint64_t lost = s->status.core.txn_writes_lost, stuck = s->status.core.txn_locks_stuck;
 	pthread_mutex_lock(&s->status_mutex);
 	s->status.clock_wait_ms = wait_ms;
 	s->status.clock_offset_ms = setback_offset_ms(s->node.core);
@@ -114,6 +122,8 @@ static void publish(struct shard *s)
 	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
 	log_lost_writes(&s->status.core, lost);
+	if (s->status.core.txn_locks_stuck > stuck)
+		log_stuck_locks(&s->status.core);
 	share_wrong_offer(s);
 	log_dropped_writes(s, dropped);
 	if (lead_ms == 0 && s->status.core.held_lead_ms > 0)

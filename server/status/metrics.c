@@ -159,6 +159,8 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_txn_in_flight", CORE(txn_in_flight), METRIC_ONE, "Transactions that this node is coordinating"),
 	GAUGE("kvd_txn_locks", CORE(txn_lock_queues), METRIC_ONE,
 	      "Locked keys and unfinished transactions that this node knows of"),
+	GAUGE("kvd_txn_locks_stuck", CORE(txn_locks_stuck), METRIC_ONE,
+	      "Keys that stay locked because their transaction lost a quorum while deciding"),
 	COUNTER("kvd_strong_identity_rounds_total", CORE(identity_rounds), "Strong reads that needed a prepare"),
 	PARTS("kvd_eventual_quorum_reads_total", METRIC_COUNTER, "replies",
 	      "Eventual gets and scan pages for which clients asked this node to read several replicas",

@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	KV_ASSERT(saga_key(&again, saga->type, SAGA_STATE, saga->id, NULL) == KV_OK);
 	buf_append_u8(&again, '\n');
-	saga_encode(&again, saga);
+	saga_encode(&again, saga, saga_is_barred(saga));
 	KV_ASSERT(slice_equal(buf_slice(&again), slice_of(data, size)));
 	return 0;
 }
@@ -37,6 +37,6 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 			       .error = ""};
 	saga.step = saga_is_finished(&saga) ? 2 : 1;
 	buf_append_str(out, SAGA_PREFIX "trip" SAGA_STATE "1\n");
-	saga_encode(out, &saga);
+	saga_encode(out, &saga, /* is_barred= */ false);
 	return true;
 }

@@ -309,6 +309,7 @@ static const char *differ_explanation(const struct msg_explanation *a, const str
 	SAME_VERSION(drop);
 	SAME(tree);
 	SAME(more_hints);
+	SAME(is_stuck);
 	SAME(hint_count);
 	SAME(pair_count);
 	for (uint32_t i = 0; i < a->hint_count; i++) {

@@ -327,6 +327,7 @@ struct kv_explanation {
 	struct kv_version version; /* the value's version, as clients see it */
 	bool weak;                 /* stored under a newer Paxos promise, so it counts for no quorum */
 	bool tombstone, strong;    /* a deletion; written by a strong request */
+	bool is_stuck;             /* locked by a transaction whose outcome no quorum can tell */
 	uint64_t value_hash;       /* XXH3 */
 	uint32_t value_size;
 	uint64_t expires_ms; /* expiry time; 0: never */

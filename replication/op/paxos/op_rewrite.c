@@ -54,12 +54,9 @@ bool op_rewrite_changes(const struct op *op, const struct record *base)
 /** It is noted before the ballot ends, since another ballot may finish this one. A repeated ballot counts once. */
 static void note_lost(struct core_stats *stats, const struct txn_write *write)
 {
-	struct lost_write lost = {.version = write->version,
-				  .bucket = write->bucket,
-				  .key_size = (uint32_t)MIN(write->key.size, (size_t)LOST_KEY_SIZE_MAX)};
-	memcpy(lost.key, write->key.data, lost.key_size);
+	const struct lost_write lost = {.version = write->version, .key = told_key_of(write->bucket, write->key)};
 	for (const struct lost_write *l = stats->lost_writes; l != stats->lost_writes + LOST_WRITES_KEPT; l++) {
-		if (version_equal(l->version, lost.version) && memcmp(l->key, lost.key, sizeof lost.key) == 0)
+		if (version_equal(l->version, lost.version) && memcmp(&l->key, &lost.key, sizeof lost.key) == 0)
 			return;
 	}
 	stats->lost_writes[stats->txn_writes_lost++ % LOST_WRITES_KEPT] = lost;

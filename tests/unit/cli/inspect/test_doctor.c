@@ -380,6 +380,9 @@ static void rules_about_copies(void **state)
 	nodes[1].deletes_keep_ms = 2 * nodes[1].held_age_ms;
 	assert_found("held.waiting", DOCTOR_CRITICAL, "n2",
 		     "n2 holds 1 write (0 B), for up to 2h00m, and deletes.keep is 4h00m", "keep the disk of n2");
+	nodes[1].txn_locks_stuck = 2;
+	assert_found("txn.locks_stuck", DOCTOR_CRITICAL, "n2",
+		     "n2 has 2 keys locked by a transaction that lost a quorum while deciding", "missing nodes");
 	nodes[1].txn_writes_lost = 1;
 	assert_found("txn.write_lost", DOCTOR_WARNING, "n2",
 		     "n2 could not apply 1 committed write after an unsafe recovery", "txn.write_lost");

@@ -178,6 +178,31 @@ static void a_younger_holder_yields_without_an_abort(void **state)
 	cluster_free(c);
 }
 
+static void a_lock_whose_record_has_no_quorum_is_reported(void **state)
+{
+	struct cluster *c = bank();
+	die_with_locks(c, request(c, STEPS(add("a", 1))), /* decides= */ true);
+	crash(c, 1);
+	pass(c, 4 * TXN_ORPHAN_US);
+
+	const struct core_stats stats = stats_of(c, 0);
+	assert_int_equal(stats.txn_locks_stuck, 1);
+	assert_slice_equal(slice_of(stats.stuck_key.start, stats.stuck_key.size), slice_str("a"));
+
+	const struct msg explain = {.opcode = OP_EXPLAIN, .id = 1, .explain.key = slice_str("a")};
+	step(c, 0,
+	     &(struct node_event){.kind = EV_REQUEST,
+				  .request = {.client = CLIENT, .msg = &explain, .arrived_us = c->mono_us}});
+	run(c);
+	assert_true(c->explained.is_stuck);
+
+	start(c, 1);
+	pass(c, 4 * TXN_ORPHAN_US);
+	assert_int_equal(stats_of(c, 0).txn_locks_stuck, 0);
+	assert_reads(c, 0, "a", "11");
+	cluster_free(c);
+}
+
 static void an_upgrade_is_finalized_under_a_transaction(void **state)
 {
 	struct cluster *c = bank();
@@ -238,6 +263,7 @@ int main(void)
 		WITH_JOURNAL(a_replica_that_has_missed_a_write_is_no_base),
 		WITH_JOURNAL(a_replica_gets_the_write_after_the_record_has_dropped_it),
 		WITH_JOURNAL(a_younger_holder_yields_without_an_abort),
+		WITH_JOURNAL(a_lock_whose_record_has_no_quorum_is_reported),
 		WITH_INTENTS(an_upgrade_is_finalized_under_a_transaction),
 		cmocka_unit_test(a_journal_gives_its_open_locks_or_is_refused),
 	};
