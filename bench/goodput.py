@@ -13,6 +13,7 @@ If the flooded nodes have used much less CPU than the others, the load generator
 
 import argparse
 import collections
+import itertools
 import json
 import os
 import resource
@@ -23,6 +24,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from typing import NamedTuple
 
@@ -95,11 +97,12 @@ def run_native(target: Target, load: Load, crowd: Crowd, seconds: int) -> Outcom
 
 
 class RedisClient:
-    """Repeats one request on keys of its own."""
+    """Sends one request at a time. All clients take them from one cycle, so any crowd writes the same keys."""
 
-    def __init__(self, address: str, selector: selectors.BaseSelector, parts: list[bytes], start: float) -> None:
+    def __init__(self, address: str, selector: selectors.BaseSelector, requests: Iterator[list[bytes]],
+                 start: float) -> None:
         host, port = address.split(':')
-        self.address, self.selector, self.parts, self.began = (host, int(port)), selector, parts, start
+        self.address, self.selector, self.requests, self.began = (host, int(port)), selector, requests, start
         self.link: socket.socket | None = None
         self.unsent: list[memoryview] = []
 
@@ -110,7 +113,7 @@ class RedisClient:
         self.link = None
 
     def begin(self) -> None:
-        self.began, self.unsent = time.monotonic(), list(map(memoryview, self.parts))
+        self.began, self.unsent = time.monotonic(), list(map(memoryview, next(self.requests)))
         if self.link:
             self.selector.modify(self.link, selectors.EVENT_WRITE, self)
             return
@@ -138,19 +141,19 @@ class RedisClient:
         return None
 
 
-def request_parts(load: Load, client: int, value: bytes) -> list[bytes]:
+def request_parts(load: Load, number: int, value: bytes) -> list[bytes]:
     if load.keys > 1:
-        return [encode('MSET', *(word for key in range(load.keys) for word in (f'{client}.{key}', value)))]
-    key = str(client).encode()
+        return [encode('MSET', *(word for key in range(load.keys) for word in (f'{number}.{key}', value)))]
+    key = str(number).encode()
     return [b'*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n' % (len(key), key, len(value)), value, b'\r\n']
 
 
 def run_redis(target: Target, load: Load, crowd: Crowd, seconds: int) -> Outcomes:
     value, selector = os.urandom(load.size), selectors.DefaultSelector()
-    requests = [request_parts(load, number, value) for number in range(crowd.clients)]
+    requests = itertools.cycle([request_parts(load, number, value) for number in range(load.clients_max)])
     start = time.monotonic()
-    clients = [RedisClient(target.redis, selector, parts, start + number / crowd.clients)
-               for number, parts in enumerate(requests)]
+    clients = [RedisClient(target.redis, selector, requests, start + number / crowd.clients)
+               for number in range(crowd.clients)]
 
     ends: list[tuple[float, str]] = []
     checked = 0.0
