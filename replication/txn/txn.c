@@ -366,6 +366,15 @@ static bool reserve_values(struct node_core *core, struct txn *txn)
 	return true;
 }
 
+static bool has_room_to_start(struct node_core *core, struct txn *txn)
+{
+	/* The state of a few keys is bounded by the number of transactions. */
+	if (txn->steps.count > TXN_RECORD_KEYS_MAX && !txn_has_room(core, txn, txn->state_size))
+		return false;
+
+	return txn->is_apart || !txn->writes || reserve_values(core, txn);
+}
+
 void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	struct txn *txn = txn_new(core, client, m, arrived_us);
@@ -378,14 +387,12 @@ void txn_start(struct node_core *core, uint64_t client, node_id from, const stru
 			    slice_str("the deadline passed before the request was processed"));
 	else if (m->opcode == OP_TXN_OUTCOME)
 		cancel(core, txn);
-	else if (txn->steps.count > TXN_RECORD_KEYS_MAX && !txn_has_room(core, txn, txn->state_size))
+	else if (!has_room_to_start(core, txn))
 		txn_give_up(core, txn, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 	else if (txn->is_apart)
 		read_apart_start(core, txn);
 	else if (!txn->writes)
 		snapshot_start(core, txn);
-	else if (!reserve_values(core, txn))
-		txn_give_up(core, txn, KV_OVERLOADED, slice_str(ROOM_LACKING_TEXT));
 	else if (!txn_delegate(core, txn, m))
 		txn_run(core, txn);
 }

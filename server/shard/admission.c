@@ -9,7 +9,9 @@ void admission_init(struct admission *a, uint32_t count_max)
 		struct admission_window *w = &a->windows[i];
 		w->limit = ADMISSION_WINDOW_MIN;
 		w->count_min = i < ADMISSION_WIDE_READ ? ADMISSION_COUNT_MIN : ADMISSION_WIDE_COUNT_MIN;
-		w->starting = true;
+
+		/* A window that it has not earned would let in seconds of wide work at once. */
+		w->starting = i < ADMISSION_WIDE_READ;
 		w->base_us = w->least_us = USEC_NEVER;
 		for (int lane = 0; lane < ADMISSION_LANES; lane++)
 			ilist_init(&w->queues[lane].tickets);

@@ -202,9 +202,8 @@ static bool send_next(struct direct *d)
 	return true;
 }
 
-static void advance(struct resp_timer *timer)
+static void advance(struct direct *d)
 {
-	struct direct *d = container_of(timer, struct direct, timer);
 	struct resp_op *op = d->op;
 	while (!d->stopped && send_next(d))
 		continue;
@@ -217,6 +216,8 @@ static void advance(struct resp_timer *timer)
 	else
 		resp_pipeline_end(op, failure);
 }
+
+static void on_timer(struct resp_timer *timer) { advance(container_of(timer, struct direct, timer)); }
 
 static void take(struct direct *d, const struct msg_result *result)
 {
@@ -325,7 +326,7 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 		keep_early(d, slot, result);
 	}
 	take_kept(d);
-	advance(&d->timer);
+	advance(d);
 }
 
 void resp_direct_start(struct resp_op *op)
@@ -335,7 +336,7 @@ void resp_direct_start(struct resp_op *op)
 	struct direct *d = op->runner = xcalloc(1, sizeof *d + width * sizeof d->slots[0]);
 	d->op = op;
 	d->width = width;
-	d->timer.run = advance;
+	d->timer.run = on_timer;
 	d->sent = 1;
 	d->slots[0].hash = op->hash;
 	d->slots[0].peeks = must_peek(op, 0);
