@@ -81,6 +81,7 @@ void lock_copy_append(struct buf *out, const struct lock_copy *copy)
 
 	version_append(out, rec->org);
 	buf_append_le64(out, rec->expires_ms);
+	buf_append_le64(out, copy->lapse_ms);
 	buf_append_le64(out, rec->fence);
 	buf_append_u8(out, (uint8_t)rec->type);
 	buf_append_u8(out, flags_of(rec));
@@ -108,6 +109,7 @@ struct lock_copy lock_copy_take(struct reader *in)
 
 	rec->org = version_take(in);
 	rec->expires_ms = reader_le64(in);
+	copy.lapse_ms = reader_le64(in);
 	rec->fence = reader_le64(in);
 	rec->type = reader_u8(in);
 	uint8_t flags = reader_u8(in);

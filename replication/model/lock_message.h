@@ -58,6 +58,7 @@ struct lock_copy {
 	/* LOCK_GRANTED */
 	struct record rec;    /* only its versions, expiry, fence, type, value and flags */
 	hlc_t promised;       /* no ballot above this time is promised */
+	uint64_t lapse_ms;    /* of a hash whose fields all expire: when the last does; otherwise 0 */
 	struct version floor; /* the drop floor, if there is no record */
 };
 

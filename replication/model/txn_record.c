@@ -219,7 +219,7 @@ bool txn_write_make(const struct txn_write *write, const struct record *here, co
 	const struct record *base = write->is_first ? &absent : here;
 
 	struct record r = *base;
-	if (record_hidden(base, write->stored.hlc))
+	if (!write->is_delta && record_hidden(base, write->stored.hlc))
 		r = (struct record){.tombstone = true, .fence = base->fence};
 	r.life = life ? *life : (struct record_life){0};
 

@@ -85,6 +85,8 @@ struct lock_copy committed_copy(struct node_core *core, const struct slot *slot,
 				 .promised = acceptor_promise(&slot->key_state, floors).hlc,
 				 .floor = floors->drop};
 
+	if (record_has_field_expiry(&copy.rec))
+		copy.lapse_ms = coll_lapse_ms(copy.rec.type, copy.rec.value, UINT64_MAX);
 	copy.rec.has_value &= copy.rec.value_size <= value_max;
 	return copy;
 }

@@ -57,8 +57,9 @@
 #define LOCK_LOADS_MIN       8u                    /* records that a core reads from its disk at a time, */
 #define LOCK_LOADS_MAX       128u                  /* and while they are small, */
 #define LOCK_LOAD_LARGE_SIZE (128u << 10)          /* which is below this */
-#define LOCK_JOURNAL_SIZE    (1u << 20)            /* at which a journal is closed */
-#define LOCK_JOURNAL_OPEN_US USEC_PER_SEC          /* or once a lock has been in it for so long */
+#define LOCK_LATE_COPIES_MAX 16u /* keys that a core reads from their quorums at a time, to end their locks */
+#define LOCK_JOURNAL_SIZE    (1u << 20)   /* at which a journal is closed */
+#define LOCK_JOURNAL_OPEN_US USEC_PER_SEC /* or once a lock has been in it for so long */
 
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u

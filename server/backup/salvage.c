@@ -16,6 +16,7 @@
 #include "replication/model/txn_record.h"
 #include "schema/stored.h"
 #include "server/backup/salvage_catalog.h"
+#include "server/disk/diskkey.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
 #include "server/sys/release.h"
@@ -71,36 +72,54 @@ static void refuse(struct salvage *s, const char *what)
 		what, release.version);
 }
 
-/** Whether the new store has a lock of the key of LOCK, by the same attempt or a later one. */
-static bool has_later_lock(struct salvage *s, struct slice name, const struct lock_row *lock)
+/** Adds entry NUMBER to a lock journal, with the locks of the keys that the transaction's record STORED writes. False if there are none. */
+static bool put_locks_of(struct salvage *s, struct slice stored, uint32_t number)
 {
-	CLEANUP(buf_release) struct buf value = BUF_INIT;
-	struct lock_row found;
-
-	return store_get(s->store, STORE_META, name, /* cache_only= */ false, &value) == KV_OK &&
-	       lock_row_read(name, buf_slice(&value), &found) &&
-	       !version_less(found.holder.attempt, lock->holder.attempt);
-}
-
-/** The lock journals are not salvaged. So the keys that a transaction's record, STORED, writes get locks that lead a restore to it. */
-static void put_locks_of(struct salvage *s, struct slice stored)
-{
+	CLEANUP(buf_release) struct buf keys = BUF_INIT, name = BUF_INIT;
 	struct record rec;
-	if (record_decode(stored, &rec) != KV_OK)
-		return;
+	buf_clear(&s->unpacked);
+	packed_row_append_record(stored, &s->unpacked);
+	if (record_decode(buf_slice(&s->unpacked), &rec) != KV_OK)
+		return false;
+
+	const struct txn_record record = txn_record_decode(rec.value);
+	struct reader in = reader_of(record.writes);
+	for (struct txn_write write; txn_write_take(&in, &write);) {
+		if (txn_write_is_journalled(&write))
+			lock_key_append(&keys, &(struct lock_key){.bucket = write.bucket, .key = write.key});
+	}
+	if (keys.size == 0)
+		return false;
 
 	CLEANUP(actions_release) struct actions memory;
 	actions_init(&memory);
-	const struct txn_record record = txn_record_decode(rec.value);
-	struct reader in = reader_of(record.writes);
+	const struct lock_place place = {.number = number};
+	const struct disk_key row = lock_journal_key(&memory, place);
+	const struct slice entry =
+		lock_entry_encode(&memory, place, /* oldest_open= */ 0, &record.name, buf_slice(&keys));
 
-	for (struct txn_write write; s->status == KV_OK && txn_write_take(&in, &write);) {
-		const struct lock_row lock = {.bucket = write.bucket, .key = write.key, .holder = record.name};
-		const struct disk_put row = lock_row_put(&memory, &lock, /* remove= */ false);
+	diskkey_encode(&name, &row);
+	put(s, STORE_TREE, (struct store_row){.key = buf_slice(&name), .value = entry});
+	return true;
+}
 
-		if (txn_write_is_journalled(&write) && !has_later_lock(s, row.key.key, &lock))
-			put(s, STORE_META, (struct store_row){.key = row.key.key, .value = row.value});
+/** A restore finds a committed write by its lock. A damaged journal has no use, so the locks are made anew from the records. */
+static void put_locks(struct salvage *s)
+{
+	struct store_scan *scan = NULL;
+	uint32_t entries = 0;
+	enum kv_status status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &scan);
+
+	for (struct store_row row;
+	     status == KV_OK && s->status == KV_OK && store_scan_next(s->store, scan, &row, &status);) {
+		struct keyspace_key key;
+		if (keyspace_data_parse(row.key, &key) && key.bucket == TXN_BUCKET)
+			entries += put_locks_of(s, row.value, entries);
 	}
+
+	store_scan_close(s->store, scan);
+	if (s->status == KV_OK)
+		s->status = status;
 }
 
 static void take_record(struct salvage *s, enum store_table table, struct store_row row)
@@ -191,9 +210,6 @@ static void take_row(void *arg, enum store_table table, struct store_row row)
 		put(s, table, row);
 	else
 		salvage_catalog_take(&s->catalog, row);
-
-	if (kind == STORED_TXN_RECORD)
-		put_locks_of(s, buf_slice(&s->unpacked));
 }
 
 /** Without a map it does nothing, and `describe` fails. */
@@ -266,6 +282,8 @@ static enum kv_status make_backup(struct salvage *s, const char *data_dir, const
 		status = error_set(err, s->refusal.status, "%s", s->refusal.message);
 	if (status == KV_OK && s->status == KV_OK)
 		put_catalog(s);
+	if (status == KV_OK && s->status == KV_OK)
+		put_locks(s);
 	if (status == KV_OK && s->status != KV_OK) {
 		struct error why;
 		bool known = store_rocks_failure(s->store, &why);

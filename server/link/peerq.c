@@ -19,6 +19,9 @@ void peerq_clear(struct peerq *q)
 
 static enum peerq_priority priority_of(const struct msg *m)
 {
+	/* They may be as large as bulk, but a client waits for them. */
+	if (m->opcode == OP_LOCK || m->opcode == OP_APPLY)
+		return m->reply && m->result.value.size <= PEERQ_SHORT_VALUE ? PEERQ_URGENT : PEERQ_NORMAL;
 	if (opcode_has(m->opcode, HAS_BULK) || (m->opcode == OP_PUSH && !m->reply && m->replica.hinted))
 		return PEERQ_BULK;
 	if (opcode_body(m->opcode, m->reply) == BODY_CHANNEL)

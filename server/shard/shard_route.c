@@ -391,7 +391,7 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 static void send_within(struct shard *s, const struct msg *msg)
 {
 	static const struct frame_limits limits = {
-		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = VALUE_SIZE_MAX};
+		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = PAGE_SIZE_MAX};
 	CLEANUP(parcel_release) struct parcel parcel = {0};
 	struct crossing about = {.from = node_core_index(s->node.core), .arrived_us = clock_mono_us()};
 	if (parcel_pack(&parcel, msg) != KV_OK ||

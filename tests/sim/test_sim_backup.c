@@ -92,9 +92,18 @@ static void note_keys(struct world *w, struct store *store)
 		struct key *k = key_of(w, &at);
 		k->stored = version_is_none(k->stored) ? rec.ver : k->stored;
 		met.differing += !version_equal(k->stored, rec.ver);
-		met.locks += rec.intent != 0;
 	}
 	store_scan_close(store, scan);
+	struct backup_locks locks = {0};
+	assert_int_equal(backup_locks_load(&locks, store, w->sim.options.partitions), KV_OK);
+	const struct backup_lock_range all = backup_locks_between(&locks, slice_of(NULL, 0), slice_of(NULL, 0));
+	for (const struct backup_lock *lock = all.first; lock != all.end; lock++, met.locks++) {
+		if (keyspace_data_parse(lock->row_key, &at) &&
+		    stored_rules_of_key(at.bucket, at.key)->restore == ON_RESTORE_WRITE)
+			key_of(w, &at);
+	}
+	backup_locks_release(&locks);
+
 	status = backup_waiting_open(&waiting, store, w->sim.options.partitions, slice_of(NULL, 0),
 				     slice_of(NULL, 0));
 	for (; status == KV_OK && keyspace_data_parse(buf_slice(&waiting.key), &at); met.waiting++) {

@@ -28,6 +28,7 @@ struct acquired_key {
 	/* The highest copy so far. */
 	struct version ver;
 	uint64_t fence;
+	uint64_t lapse_ms;
 	uint32_t value_size;
 	bool has_intent;
 	bool lacks_value;
@@ -132,6 +133,9 @@ static void note_failure(struct acquire *a, enum lock_outcome outcome, enum kv_s
 	a->text = text;
 }
 
+/** TIME_MS is 0 for never. */
+static bool has_come(uint64_t time_ms, struct version at) { return time_ms != 0 && time_ms <= hlc_ms(at.hlc); }
+
 /** Gives each key its next version and the base of its write. */
 static void hold_keys(struct node_core *core, struct acquire *a)
 {
@@ -151,7 +155,7 @@ static void hold_keys(struct node_core *core, struct acquire *a)
 
 		/* A later operation on a slower clock must not find the value alive, so the attempt writes its tombstone. */
 		bool has_expired =
-			key->now.exists && key->now.expires_ms != 0 && hlc_from_ms(key->now.expires_ms) <= next.hlc;
+			key->now.exists && (has_come(key->now.expires_ms, next) || has_come(found->lapse_ms, next));
 		if (COVER_IF(has_expired, lock_finds_expired)) {
 			key->lock.expiry = version_of_expiry(key->now.version);
 			steps_forget_key(core, order->keys, key);
@@ -492,8 +496,10 @@ static void take_copy(struct node_core *core, struct acquire *a, uint32_t index,
 	}
 
 	int order = compare(key, &copy->rec);
-	if (order > 0)
+	if (order > 0) {
 		key->claim.agreed = 0;
+		key->lapse_ms = copy->lapse_ms;
+	}
 	if (order > 0 || (order == 0 && key->lacks_value && copy->rec.has_value))
 		take_found(core, a, index, &copy->rec);
 	if (order >= 0 && !copy->rec.weak)

@@ -189,10 +189,25 @@ const struct key_lock *hold_ask(struct node_core *core, struct hold *hold, const
 
 /* ---- ending ---- */
 
+static bool is_replica(const struct node_core *core, uint16_t partition)
+{
+	const struct row row = cluster_map_row(core->map, partition);
+	return row_position(&row, core->self) >= 0;
+}
+
+static void turn_away(struct node_core *core, struct key_lock *lock, enum lock_answer answer)
+{
+	for (struct lock_wish *wish; (wish = wish_at(ilist_pop_front(&lock->waiters)));)
+		wish->done(core, wish, answer);
+}
+
 static void pass_on(struct node_core *core, struct key_lock *lock)
 {
-	const struct lock_wish *oldest = wish_at(ilist_first(&lock->waiters));
+	/* No APPLY would come to a node that has left the partition. */
+	if (!ilist_is_empty(&lock->waiters) && !is_replica(core, lock->key.partition))
+		turn_away(core, lock, LOCK_BUSY);
 
+	const struct lock_wish *oldest = wish_at(ilist_first(&lock->waiters));
 	if (oldest)
 		grant(core, lock, oldest->hold);
 	else
@@ -261,18 +276,11 @@ void hold_turn_away(struct node_core *core, struct hold *hold)
 {
 	for (struct key_lock *lock = NULL; (lock = hold_next_lock(hold, lock));) {
 		lock->is_wanted = false;
-		for (struct lock_wish *wish; (wish = wish_at(ilist_pop_front(&lock->waiters)));)
-			wish->done(core, wish, LOCK_STUCK);
+		turn_away(core, lock, LOCK_STUCK);
 	}
 }
 
 /* ---- what the replica tells ---- */
-
-static bool is_replica(const struct node_core *core, uint16_t partition)
-{
-	const struct row row = cluster_map_row(core->map, partition);
-	return row_position(&row, core->self) >= 0;
-}
 
 void hold_restore(struct node_core *core, const struct lock_row *row)
 {

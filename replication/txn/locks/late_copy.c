@@ -11,7 +11,10 @@ struct late_copy {
 	struct blob *key;
 	struct version highest; /* of the quorum's copies */
 	struct core_call push;
+	bool is_running;
 };
+
+static timer_fn start_waiting;
 
 static void late_copy_free(struct node_core *core, struct late_copy *job)
 {
@@ -23,6 +26,7 @@ static void late_copy_free(struct node_core *core, struct late_copy *job)
 
 void late_copy_free_all(struct node_core *core)
 {
+	timer_cancel(core, &core->locks->late_start);
 	for (struct ilink *link; (link = ilist_first(&core->locks->late_copies));)
 		late_copy_free(core, container_of(link, struct late_copy, link));
 }
@@ -34,6 +38,7 @@ static void finish(struct node_core *core, struct late_copy *job, bool has_caugh
 
 	fate_note_job(core, &job->holder);
 	late_copy_free(core, job);
+	timer_set(core, &core->locks->late_start, core->now.mono_us, start_waiting);
 }
 
 static void on_pushed(struct node_core *core, struct core_call *call, const struct msg *m)
@@ -71,6 +76,24 @@ static void on_read(struct node_core *core, const struct op *op, bool complete)
 	call_start(core, &job->push, core->self, core->config.shard, m, TXN_HELP_US, on_pushed);
 }
 
+/** Only the first few run, since each may read a large value. */
+static void start_waiting(struct node_core *core, struct core_timer *timer)
+{
+	const struct ilist *jobs = &core->locks->late_copies;
+	struct ilink *link = ilist_first(jobs);
+
+	for (uint32_t i = 0; link && i < LOCK_LATE_COPIES_MAX; i++) {
+		struct late_copy *job = container_of(link, struct late_copy, link);
+		link = ilist_next(jobs, link);
+		if (job->is_running)
+			continue;
+
+		job->is_running = op_read_past_locks(core, job->bucket, blob_slice(job->key), on_read, job);
+		if (!job->is_running)
+			finish(core, job, /* has_caught_up= */ false);
+	}
+}
+
 uint32_t late_copy_start(struct node_core *core, struct hold *hold)
 {
 	uint32_t count = 0;
@@ -81,12 +104,9 @@ uint32_t late_copy_start(struct node_core *core, struct hold *hold)
 			.holder = hold->holder.name, .bucket = lock->key.bucket, .key = blob_new(lock->key.key)};
 		KV_ASSERT(job->key);
 		ilist_push_back(&core->locks->late_copies, &job->link);
-
-		if (!op_read_past_locks(core, job->bucket, lock->key.key, on_read, job)) {
-			late_copy_free(core, job);
-			break;
-		}
 		count++;
 	}
+
+	timer_set(core, &core->locks->late_start, core->now.mono_us, start_waiting);
 	return count;
 }

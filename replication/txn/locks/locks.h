@@ -57,14 +57,15 @@ struct locks {
 	struct hmap holds; /* of struct hold, by name */
 	struct lock_journal journal;
 	struct lock_visits visits;
-	struct ilist replies;     /* that wait for the disk, by their tokens */
-	struct ilist jobs;        /* of struct apply_job */
-	struct ilist late_copies; /* of struct late_copy */
-	struct ilist reads;       /* of struct read_look */
-	struct ilist scans;       /* of struct scan_look */
-	uint64_t stored_token;    /* of the last committed write that was stored here */
-	struct ilist applies;     /* of struct lock_apply */
-	usec_t round_us;          /* a moving average of the time that a LOCK of this core takes without a rival */
+	struct ilist replies;         /* that wait for the disk, by their tokens */
+	struct ilist jobs;            /* of struct apply_job */
+	struct ilist late_copies;     /* of struct late_copy */
+	struct core_timer late_start; /* of the next of them */
+	struct ilist reads;           /* of struct read_look */
+	struct ilist scans;           /* of struct scan_look */
+	uint64_t stored_token;        /* of the last committed write that was stored here */
+	struct ilist applies;         /* of struct lock_apply */
+	usec_t round_us; /* a moving average of the time that a LOCK of this core takes without a rival */
 };
 
 /** Who has sent a request to this core. */

@@ -2,6 +2,7 @@
 /* Journalled locks on whole cores: what they cost, and that a committed write outlasts every fault. */
 #include "tests/support/test.h"
 
+#include "collection/operand.h"
 #include "replication/core/actions.h"
 #include "replication/index/lock_row.h"
 #include "replication/txn/txn_limits.h"
@@ -203,6 +204,51 @@ static void a_lock_whose_record_has_no_quorum_is_reported(void **state)
 	cluster_free(c);
 }
 
+static struct txn_step command(struct buf *operand, const char *const *words)
+{
+	struct slice argv[8];
+	struct coll_call call = {.command = coll_command_find(slice_str(words[0])), .argv = argv};
+
+	for (; words[call.argc]; call.argc++)
+		argv[call.argc] = slice_str(words[call.argc]);
+	buf_clear(operand);
+	coll_operand_encode(&call, operand);
+	return (struct txn_step){STEP_UPDATE, .key = argv[1], .value = buf_slice(operand),
+				 .update = {.action = UPDATE_COLLECTION, .keep_ttl = true}};
+}
+
+static enum kv_status transact_typed(struct cluster *c, struct msg_txn steps)
+{
+	struct msg_request r = request(c, steps);
+	r.typed = true;
+	return call(c, 0, OP_TXN, "", NULL, r);
+}
+
+static void a_hash_whose_fields_have_expired_is_absent(void **state)
+{
+	static char large[2000];
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	struct cluster *c = bank();
+	memset(large, 'x', sizeof large - 1);
+
+	assert_int_equal(
+		transact_typed(c, STEPS(command(&operand, (const char *[]){"hset", "h", "old", large, NULL}))),
+		KV_OK);
+	assert_int_equal(transact_typed(c, STEPS(command(&operand, (const char *[]){"hpexpire", "h", "5", "fields",
+										    "1", "old", NULL}))),
+			 KV_OK);
+	pass(c, 10 * USEC_PER_MSEC);
+	assert_true(on_disk(c, 0, "h").value_size > sizeof large);
+
+	assert_int_equal(transact_typed(c, STEPS(get("h"), command(&operand, (const char *[]){"hset", "h", "new",
+											      "1", NULL}))),
+			 KV_OK);
+	assert_memory_equal(results, "absent: ok:", strlen("absent: ok:"));
+	assert_false(is_locked(c, 0, "h"));
+	assert_in_range(on_disk(c, 0, "h").value_size, 1, sizeof large / 2);
+	cluster_free(c);
+}
+
 static void an_upgrade_is_finalized_under_a_transaction(void **state)
 {
 	struct cluster *c = bank();
@@ -264,6 +310,7 @@ int main(void)
 		WITH_JOURNAL(a_replica_gets_the_write_after_the_record_has_dropped_it),
 		WITH_JOURNAL(a_younger_holder_yields_without_an_abort),
 		WITH_JOURNAL(a_lock_whose_record_has_no_quorum_is_reported),
+		WITH_JOURNAL(a_hash_whose_fields_have_expired_is_absent),
 		WITH_INTENTS(an_upgrade_is_finalized_under_a_transaction),
 		cmocka_unit_test(a_journal_gives_its_open_locks_or_is_refused),
 	};
