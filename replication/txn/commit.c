@@ -650,10 +650,12 @@ static void on_locked(struct node_core *core, struct lock_order *order, enum loc
 	}
 }
 
-static void on_wounded(struct node_core *core, struct probe_target *probe_target)
+static void on_wounded(struct node_core *core, struct probe_target *probe_target, enum probe_wound wound)
 {
 	struct txn_commit *c = container_of(probe_target, struct txn_commit, probe_target);
 	KV_ASSERT(c->stage == COMMIT_LOCKING && !c->is_locked);
+	if (wound == WOUND_IF_BLOCKED && !(c->acquire && acquire_is_blocked(core, c->acquire)))
+		return;
 
 	core->stats.txn_restarts++;
 	cancel_calls(core, c);

@@ -186,7 +186,8 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 {
 	struct lock_queue *queue = container_of(call, struct lock_queue, call);
 	if (BUGGIFY(core, txn_impatient) || MUTANT(txnhasty) ||
-	    !txn_probe(core, &queue->probe, queue->holder.attempt, is_wounded(core, queue), on_probed))
+	    !txn_probe(core, &queue->probe, queue->holder.attempt,
+		       is_wounded(core, queue) ? WOUND_ALWAYS : WOUND_NONE, on_probed))
 		end_lock(core, queue);
 	queue->wounded = false;
 }

@@ -53,7 +53,8 @@ void probe_target_clear(struct node_core *core, struct probe_target *target)
 	target->attempt = VERSION_NONE;
 }
 
-bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, bool wounds, call_fn *done)
+bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, enum probe_wound wound,
+	       call_fn *done)
 {
 	node_id node = attempt_node(attempt);
 	uint16_t shard = attempt.id & SHARD_MASK;
@@ -61,8 +62,8 @@ bool txn_probe(struct node_core *core, struct core_call *call, struct version at
 		return false;
 	struct msg *m = core_msg(core, OP_TXN_PROBE, 0, /* reply= */ false);
 	/* A node routes by the partition modulo its number of shards. */
-	m->request = (struct msg_request){
-		.partition = shard, .has_expected = true, .expected = attempt, .delta = wounds};
+	m->request =
+		(struct msg_request){.partition = shard, .has_expected = true, .expected = attempt, .delta = wound};
 	call_start(core, call, node, shard % core->config.shard_count, m,
 		   TXN_PATIENCE_US + 2 * core->detector->farthest_us, done);
 	return true;
@@ -83,6 +84,6 @@ void txn_probe_asked(struct node_core *core, node_id from, const struct msg *m)
 	reply->shard = m->shard;
 	reply->result.status = target ? KV_OK : KV_NOT_FOUND;
 	core_send_shard(core, from, m->shard, reply);
-	if (COVER_IF(target && target->yield && m->request.delta != 0, txn_yields))
-		target->yield(core, target);
+	if (COVER_IF(target && target->yield && m->request.delta != WOUND_NONE, txn_yields))
+		target->yield(core, target, m->request.delta == WOUND_IF_BLOCKED ? WOUND_IF_BLOCKED : WOUND_ALWAYS);
 }

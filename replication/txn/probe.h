@@ -16,7 +16,14 @@
 
 struct probe_target;
 
-typedef void attempt_yield_fn(struct node_core *core, struct probe_target *target);
+/** Numbers never change. */
+enum probe_wound {
+	WOUND_NONE = 0,
+	WOUND_ALWAYS = 1,
+	WOUND_IF_BLOCKED = 2, /* only an attempt that waits for a rival yields */
+};
+
+typedef void attempt_yield_fn(struct node_core *core, struct probe_target *target, enum probe_wound wound);
 
 /** Makes an attempt of this core known to probes. Its owner embeds it zeroed, and clears it before freeing it. */
 struct probe_target {
@@ -39,8 +46,8 @@ void probe_target_set(struct node_core *core, struct probe_target *target, struc
 void probe_target_clear(struct node_core *core, struct probe_target *target);
 
 /** Starts CALL. False, and nothing happens, if the coordinator is down. */
-MUST_USE bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt, bool wounds,
-			call_fn *done);
+MUST_USE bool txn_probe(struct node_core *core, struct core_call *call, struct version attempt,
+			enum probe_wound wound, call_fn *done);
 
 /** True if REPLY, which is NULL after a timeout, says that the coordinator will end the lock by itself. */
 static inline bool txn_probe_found(const struct msg *reply) { return reply && reply->result.status == KV_OK; }

@@ -54,10 +54,12 @@
 #define LOCK_PAUSE_TRIPS     3u                    /* and for so many round trips */
 #define LOCK_PAUSE_DOUBLINGS 5u                    /* of the first, while no ballot comes */
 #define LOCK_STUCK_US        (100 * USEC_PER_MSEC) /* after a failed abort, nobody waits for the lock */
+#define LOCK_BLOCKED_US      (20 * USEC_PER_MSEC)  /* a ballot waits so long for a holder that waits itself */
 #define LOCK_LOADS_MIN       8u                    /* records that a core reads from its disk at a time, */
 #define LOCK_LOADS_MAX       128u                  /* and while they are small, */
 #define LOCK_LOAD_LARGE_SIZE (128u << 10)          /* which is below this */
-#define LOCK_LATE_COPIES_MAX 16u /* keys that a core reads from their quorums at a time, to end their locks */
+#define LOCK_LATE_COPIES_MAX 16u  /* keys that a core reads from their quorums at a time, to end their locks */
+#define LOCK_ENDED_KEPT      256u /* attempts that a core remembers as over, in case a LOCK of theirs is late */
 #define LOCK_JOURNAL_SIZE    (1u << 20)   /* at which a journal is closed */
 #define LOCK_JOURNAL_OPEN_US USEC_PER_SEC /* or once a lock has been in it for so long */
 

@@ -48,6 +48,7 @@ struct acquire {
 	usec_t began_us, check_us;
 	uint64_t epoch;                /* of the map at the last check */
 	bool has_waited;               /* for a rival */
+	usec_t noticed_us;             /* when a replica last said so */
 	uint32_t counts[KEY_HELD + 1]; /* of the keys at each stage */
 	hlc_t promised;                /* the highest that any key's replicas have promised or stored */
 	hlc_t reached;                 /* the lowest of their clocks */
@@ -112,6 +113,18 @@ const struct key_claim *acquire_claim(const struct acquire *a, uint32_t index)
 {
 	KV_ASSERT(a->keys[index].stage == KEY_HELD);
 	return &a->keys[index].claim;
+}
+
+bool acquire_is_blocked(const struct node_core *core, const struct acquire *a)
+{
+	if (core->now.mono_us < a->noticed_us + LOCK_BLOCKED_US / 2)
+		return false;
+
+	for (uint32_t i = 0; i < a->order->keys->key_count; i++) {
+		if (a->keys[i].stage == KEY_ASKING && a->keys[i].waiting != 0)
+			return true;
+	}
+	return false;
 }
 
 /** The caller may free A. */
@@ -547,6 +560,7 @@ static void take_notice(struct node_core *core, struct acquire *a, const struct 
 		return;
 
 	a->has_waited = true;
+	a->noticed_us = core->now.mono_us;
 	for (uint32_t i = 0; i < target->count; i++) {
 		struct acquired_key *key = &a->keys[target->indexes[i]];
 		key->waiting |= key->pending & bit_of(core, key, target->node);

@@ -40,6 +40,9 @@ void acquire_cancel(struct node_core *core, struct acquire *acquire);
 /** The same, and ends its locks. Its attempt must never commit. */
 void acquire_abort(struct node_core *core, struct acquire *acquire);
 
+/** True if it has waited for a rival for a while, and still does. */
+bool acquire_is_blocked(const struct node_core *core, const struct acquire *acquire);
+
 /** Of the key at INDEX, once all are held. */
 const struct key_claim *acquire_claim(const struct acquire *acquire, uint32_t index);
 

@@ -165,6 +165,7 @@ void apply_serve_asked(struct node_core *core, node_id from, const struct msg *m
 		return;
 
 	/* The attempt is over, so a lock for it would only be left behind. */
+	lock_serve_note_end(core, &head.holder);
 	struct hold *hold = hold_find(core, &head.holder);
 	if (hold)
 		lock_serve_drop_all(core, hold);

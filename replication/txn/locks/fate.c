@@ -56,8 +56,8 @@ static usec_t due_us(struct node_core *core, const struct hold *hold, enum hold_
 	if (rival == RIVAL_NONE)
 		return patient_us + rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
 
-	if (rival == RIVAL_PATIENT && !hold->holder.is_abandoned && !BUGGIFY(core, txn_impatient))
-		return patient_us;
+	if (rival != RIVAL_OLDER && !hold->holder.is_abandoned && !BUGGIFY(core, txn_impatient))
+		return rival == RIVAL_BALLOT ? fate->since_us + LOCK_BLOCKED_US + txns_lock_us(core) : patient_us;
 
 	return fate->probed_us == 0 ? core->now.mono_us : fate->probed_us + TXN_WOUND_US + txns_lock_us(core) / 2;
 }
@@ -208,12 +208,15 @@ static void on_due(struct node_core *core, struct core_timer *timer)
 {
 	struct hold *hold = container_of(timer, struct hold, fate.timer);
 	struct fate *fate = &hold->fate;
-	bool wounds = COVER_IF(hold_rival(hold) == RIVAL_OLDER, lock_wounds);
+	enum hold_rival rival = hold_rival(hold);
+	enum probe_wound wound = rival == RIVAL_BALLOT ? WOUND_IF_BLOCKED : WOUND_NONE;
+	if (COVER_IF(rival == RIVAL_OLDER, lock_wounds))
+		wound = WOUND_ALWAYS;
 
 	fate->stage = FATE_PROBING;
 	fate->probed_us = core->now.mono_us;
 	if (BUGGIFY(core, txn_impatient) || MUTANT(txnhasty) ||
-	    !txn_probe(core, &fate->probe, hold->holder.name.attempt, wounds, on_probed))
+	    !txn_probe(core, &fate->probe, hold->holder.name.attempt, wound, on_probed))
 		abort_holder(core, hold);
 }
 

@@ -7,7 +7,9 @@
  *
  *   - at once if an older attempt waits. The holder yields, unless it has all its locks. This is wound-wait: there is no deadlock, and the
  *     oldest transaction always wins;
- *   - after TXN_PATIENCE_US if anything else waits. The locks end only if the coordinator does not respond, or has given them up;
+ *   - after LOCK_BLOCKED_US if a ballot waits. The holder yields if it waits for a rival itself, since that rival may need the ballot to
+ *     read a page;
+ *   - after TXN_PATIENCE_US if a younger attempt waits. The locks end only if the coordinator does not respond, or has given them up;
  *   - in the same way TXN_ORPHAN_US or up to twice that later if nothing waits.
  *
  * A *look* only reads the record, and aborts nobody. It is over when the holder was found undecided after the look began, or has no locks
@@ -25,7 +27,8 @@ struct lock_look;
 
 enum hold_rival {
 	RIVAL_NONE,
-	RIVAL_PATIENT, /* a younger attempt, or a ballot */
+	RIVAL_YOUNGER,
+	RIVAL_BALLOT,
 	RIVAL_OLDER,
 };
 

@@ -114,7 +114,9 @@ static enum hold_rival rival_for(const struct key_lock *lock)
 
 	if (oldest && is_older(oldest->hold, hold_of(lock->holder)))
 		return RIVAL_OLDER;
-	return oldest || lock->is_wanted ? RIVAL_PATIENT : RIVAL_NONE;
+	if (lock->is_wanted)
+		return RIVAL_BALLOT;
+	return oldest ? RIVAL_YOUNGER : RIVAL_NONE;
 }
 
 enum hold_rival hold_rival(const struct hold *hold)
@@ -242,7 +244,7 @@ static void begin_pause(struct node_core *core, struct key_lock *lock)
 		core_send(core, row.nodes[i], m);
 	}
 
-	usec_t pause_us = (LOCK_PAUSE_US << lock->pauses) + standing_own_delay_us(core) +
+	usec_t pause_us = (LOCK_PAUSE_US << lock->pauses) + MIN(standing_own_delay_us(core), LOCK_BLOCKED_US) +
 			  LOCK_PAUSE_TRIPS * core->detector->farthest_us;
 	lock->is_wanted = false;
 	timer_set(core, &lock->pause, core->now.mono_us + pause_us, on_pause_end);
@@ -309,7 +311,7 @@ bool hold_note_refusal(struct node_core *core, struct key_lock *lock, node_id fr
 	if (position >= 0)
 		lock->refused |= 1u << position;
 
-	fate_note_rival(core, hold, RIVAL_PATIENT);
+	fate_note_rival(core, hold, RIVAL_BALLOT);
 	return fate_is_stuck(core, &hold->fate);
 }
 

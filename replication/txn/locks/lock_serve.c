@@ -226,6 +226,24 @@ static bool is_pending(const struct hold *hold, struct lock_asker asker)
 	return false;
 }
 
+static uint64_t attempt_hash(const struct txn_name *name)
+{
+	const uint64_t words[] = {name->rid.client, name->rid.seq, name->attempt.hlc, name->attempt.id};
+	return hash64(slice_of(words, sizeof words));
+}
+
+void lock_serve_note_end(struct node_core *core, const struct txn_name *holder)
+{
+	uint64_t hash = attempt_hash(holder);
+	core->locks->ended[hash % LOCK_ENDED_KEPT] = hash;
+}
+
+static bool has_ended(const struct node_core *core, const struct txn_name *holder)
+{
+	uint64_t hash = attempt_hash(holder);
+	return core->locks->ended[hash % LOCK_ENDED_KEPT] == hash;
+}
+
 void lock_serve_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct slice value;
@@ -238,7 +256,8 @@ void lock_serve_asked(struct node_core *core, node_id from, const struct msg *m)
 	while (in.rest.size > 0 && !in.failed && count < TXN_RECORD_KEYS_MAX)
 		keys[count++] = lock_key_take(&in);
 
-	struct hold *hold = in.failed || in.rest.size > 0 ? NULL : hold_open(core, &head.holder);
+	bool is_void = in.failed || in.rest.size > 0 || has_ended(core, &head.holder);
+	struct hold *hold = is_void ? NULL : hold_open(core, &head.holder);
 	if (!hold || is_pending(hold, lock_asker_of(from, m))) {
 		blob_unref(bytes);
 		return;

@@ -24,4 +24,7 @@ void lock_serve_refuse_all(struct node_core *core, struct hold *hold);
 
 void lock_serve_free_all(struct node_core *core);
 
+/** HOLDER has sent APPLY. A LOCK that this has overtaken is ignored, since others would wait for its locks in vain. */
+void lock_serve_note_end(struct node_core *core, const struct txn_name *holder);
+
 #endif

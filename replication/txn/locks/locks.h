@@ -66,6 +66,7 @@ struct locks {
 	uint64_t stored_token;        /* of the last committed write that was stored here */
 	struct ilist applies;         /* of struct lock_apply */
 	usec_t round_us; /* a moving average of the time that a LOCK of this core takes without a rival */
+	uint64_t ended[LOCK_ENDED_KEPT]; /* hashes of attempts that have sent APPLY, each at its remainder */
 };
 
 /** Who has sent a request to this core. */
