@@ -94,10 +94,22 @@ static bool is_free(const struct target *t, uint32_t number)
 
 /* ---- Planning ---- */
 
-static uint32_t derived_number(const struct restore_bucket *item)
+static uint32_t derive_between(const struct restore_bucket *item, uint32_t first, uint32_t end)
 {
 	uint64_t hash = hash_u64(hash64(slice_str(item->name)) ^ hash_u64(item->from));
-	return DERIVED_FIRST + (uint32_t)(hash % (DERIVED_END - DERIVED_FIRST));
+	return first + (uint32_t)(hash % (end - first));
+}
+
+static uint32_t derived_number(const struct restore_bucket *item)
+{
+	return derive_between(item, DERIVED_FIRST, DERIVED_END);
+}
+
+/** True if an earlier run can have given NUMBER to ITEM. Release 0.11.0 derived its numbers in the next range. */
+static bool is_number_of(const struct restore_bucket *item, uint32_t number)
+{
+	return number == item->from || number == derived_number(item) ||
+	       number == derive_between(item, DERIVED_END, RESTORE_VERIFY_FIRST);
 }
 
 static struct restore_bucket item_of(const json_t *entry)
@@ -129,8 +141,7 @@ static struct restore_bucket item_of(const json_t *entry)
 static int plan_named(const struct target *t, struct restore_bucket *item, bool mirrors)
 {
 	const struct kv_bucket *namesake = target_find(t, item->name, 0), *owner = target_find(t, NULL, item->from);
-	if (namesake && (namesake->number == item->from || namesake->number == derived_number(item) ||
-			 strcmp(item->name, VERIFY_TXN_BUCKET) == 0)) {
+	if (namesake && (is_number_of(item, namesake->number) || strcmp(item->name, VERIFY_TXN_BUCKET) == 0)) {
 		item->to = namesake->number;
 		return 0;
 	}
@@ -402,7 +413,7 @@ static bool was_made_for(const struct kv_bucket *bucket, const json_t *numbers)
 	for (size_t i = 0; i < json_array_size(numbers); i++) {
 		const struct restore_bucket item = {
 			.from = (uint32_t)json_integer_value(json_array_get(numbers, i)), .name = bucket->name};
-		if (bucket->number == item.from || bucket->number == derived_number(&item))
+		if (is_number_of(&item, bucket->number))
 			return true;
 	}
 	return false;

@@ -119,6 +119,17 @@ def a_dropped_bucket_comes_back_with_its_policy_and_grants(kvctl, kvd):
         contains(c.must('role', 'ls').decode(), 'orders')
 
 
+def a_bucket_that_an_earlier_release_has_restored_is_recognised(kvctl, kvd):
+    derived = 3829573435  # by release 0.11.0, from the name and the number 100
+    with Cluster(kvctl, kvd, nodes=1) as c:
+        c.must('bucket', 'create', 'orders', '--number', '100')
+        put(c, 'orders', 'order/1', 'paid')
+        with Cluster(kvctl, kvd, nodes=1) as new:
+            new.must('bucket', 'create', 'orders', '--number', str(derived))
+            restore(new, back_up(c))
+            equal((buckets(new)['orders']['number'], contents(new, 'orders')), (derived, {'order/1': 'paid'}))
+
+
 def a_key_without_expiry_stays_so_through_export_and_load(kvctl, kvd):
     with Cluster(kvctl, kvd, nodes=1) as c:
         c.must('bucket', 'create', 'cache', '--ttl', '1h')
@@ -298,6 +309,7 @@ def a_backup_taken_during_moves_is_complete_and_its_folder_restores(kvctl, kvd):
 if __name__ == '__main__':
     sys.exit(run_tests([a_prefix_comes_back_and_nothing_else_changes,
                         a_dropped_bucket_comes_back_with_its_policy_and_grants,
+                        a_bucket_that_an_earlier_release_has_restored_is_recognised,
                         a_key_without_expiry_stays_so_through_export_and_load,
                         settings_and_logins_come_before_the_keys,
                         a_salvaged_part_keeps_settings_buckets_and_logins,
