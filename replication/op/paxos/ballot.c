@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/model/life.h"
+#include "replication/model/reaped_origin.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fairness.h"
 #include "replication/op/paxos/fate.h"
@@ -272,7 +273,7 @@ static void update_fill_reaped(const struct op *op, const struct record *m, stru
 {
 	update_fill_same(op, m, r);
 	KV_ASSERT(!r->tombstone && !r->intent && op->paxos.reaped > 0);
-	r->org = version_of_reaping(m->org, op->paxos.reaped);
+	r->org = reaped_origin(m->org, op->paxos.reaped);
 	r->value = blob_slice(op->paxos.made);
 	r->value_size = (uint32_t)r->value.size;
 	r->value_hash = hash64(r->value);

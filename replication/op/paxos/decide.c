@@ -10,6 +10,7 @@
 #include "base/decimal.h"
 #include "base/mutant.h"
 #include "replication/core/room.h"
+#include "replication/model/reaped_origin.h"
 #include "replication/op/local.h"
 #include "replication/op/paxos/combine.h"
 #include "replication/op/paxos/fairness.h"
@@ -396,7 +397,7 @@ static bool update_reaps(struct node_core *core, struct op *op, const struct rec
 	blob_unref(op->paxos.made);
 	op->paxos.made = TAKE_PTR(e.value);
 	write_effect_release(&e);
-	if (op->paxos.reaped == 0)
+	if (op->paxos.reaped == 0 || !version_less(reaped_origin(m->org, op->paxos.reaped), op->paxos.ballot))
 		return false;
 
 	const struct slice left = blob_slice(op->paxos.made);

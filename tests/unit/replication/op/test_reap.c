@@ -4,6 +4,7 @@
 
 #include "base/feature.h"
 #include "collection/operand.h"
+#include "replication/model/reaped_origin.h"
 #include "tests/unit/replication/core_cluster.h"
 
 enum { TTL_MS = 2000 };
@@ -124,6 +125,21 @@ static void nothing_stores_the_format_below_its_level(void **state)
 	cluster_free(c);
 }
 
+static void no_count_of_fields_passes_for_a_flush(void **state)
+{
+	const struct version written = version_of_node(1000, 2);
+	assert_false(version_same_write(written, reaped_origin(written, 32768)));
+
+	struct version org = written;
+	for (uint32_t total = 256; total <= 200000; total += 256) {
+		const struct version next = reaped_origin(org, 256);
+		assert_true(version_less(version_of_expiry(org), next));
+		assert_true(version_less(version_of_write(org), version_of_write(next)));
+		assert_true(version_equal(version_of_write(next), reaped_origin(written, total)));
+		org = version_of_flush(next);
+	}
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -132,6 +148,7 @@ int main(void)
 		cmocka_unit_test(a_lapsed_hash_is_absent_for_a_read_without_the_value),
 		cmocka_unit_test(a_strong_read_makes_the_lapse_permanent),
 		cmocka_unit_test(nothing_stores_the_format_below_its_level),
+		cmocka_unit_test(no_count_of_fields_passes_for_a_flush),
 	};
 	return test_run("reap", tests);
 }
