@@ -7,18 +7,27 @@
 
 _Static_assert(KEY_SIZE_MAX <= UINT16_MAX, "an entry has two bytes for the size of its key");
 
-_Static_assert(DELETION_LEAF == 0, "deletion_place clears the bits of the leaf");
-
 enum { ID_DIGITS = 16 };
 
-uint64_t deletion_place(uint64_t seed, struct slice key, uint32_t partitions)
+bool deletion_place(uint64_t *id, struct slice key, uint32_t partitions)
 {
-	uint8_t bytes[DELETION_KEY_SIZE];
-	const struct deletion_name name = {.id = seed, .is_placed = true};
-	const uint32_t bits = (uint32_t)__builtin_ctz(partitions);
-	const uint64_t target = (uint64_t)hash_partition(key_hash(key), partitions) << (64 - bits);
-	return key_place_steer(deletion_key_make(name, DELETION_HEAD, bytes), bytes + DELETION_PREFIX_SIZE + 1,
-			       ID_DIGITS, target, bits + (uint32_t)__builtin_ctz(LEAVES_PER_PARTITION));
+	static const char alphabet[] = "0123456789abcdef";
+	const uint16_t partition = hash_partition(key_hash(key), partitions);
+	char tag[ID_DIGITS + 1];
+
+	*id -= *id % DELETION_PLACE_TRIES;
+	snprintf(tag, sizeof tag, "%016" PRIx64, *id);
+	for (uint32_t low = 0; low < DELETION_PLACE_TRIES; low++) {
+		for (uint32_t rest = low, at = ID_DIGITS; rest != 0; rest /= 16)
+			tag[--at] = alphabet[rest % 16];
+		const uint64_t hash = hash64(slice_of(tag, ID_DIGITS));
+		if (hash_leaf(hash, partitions) == DELETION_LEAF && hash_partition(hash, partitions) == partition) {
+			*id += low;
+			return true;
+		}
+	}
+	*id += DELETION_PLACE_TRIES;
+	return false;
 }
 
 struct slice deletion_key_make(struct deletion_name name, uint32_t number, uint8_t bytes[DELETION_KEY_SIZE])

@@ -21,7 +21,8 @@
 
 enum { DELETION_HEAD = 0, DELETION_HEAD_SIZE = 12, DELETION_LEAF = 0 };
 
-#define DELETION_PLACED (UINT32_C(1) << 31)
+#define DELETION_PLACED      (UINT32_C(1) << 31)
+#define DELETION_PLACE_TRIES 4096u /* hashes in a step of deletion_place; a power of 16 */
 
 struct deletion_name {
 	uint32_t bucket; /* of the head */
@@ -41,8 +42,11 @@ struct deletion {
 		newest; /* a later write stays. To append, none stands for the last version before the cutoff */
 };
 
-/** An ID, made from a random SEED, that puts a list in the partition of KEY, of which the cluster has PARTITIONS. */
-uint64_t deletion_place(uint64_t seed, struct slice key, uint32_t partitions);
+/**
+ * Changes *ID, which is random at first, until it puts a list in the partition of KEY, of which the cluster has PARTITIONS. One ID in all
+ * leaves of the cluster does, so the search goes in steps: false means that the caller may serve others, and then calls again.
+ */
+MUST_USE bool deletion_place(uint64_t *id, struct slice key, uint32_t partitions);
 
 /** The key of the head or of chunk NUMBER, written into BYTES. */
 struct slice deletion_key_make(struct deletion_name name, uint32_t number, uint8_t bytes[DELETION_KEY_SIZE]);

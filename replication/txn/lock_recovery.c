@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/lock_recovery.h"
 
-#include "proto/scan_position.h"
+#include "base/feature.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/model/deletion_list.h"
@@ -30,7 +30,8 @@ static bool is_worth_reading(const struct node_core *core, const struct tree_usa
 
 static disk_scan_fn txn_search_scan_done;
 
-static void read_rows(struct node_core *core, uint16_t partition)
+/** Continues at the cursor. LEAF is NULL for the whole partition. */
+static void read_rows(struct node_core *core, uint16_t partition, const uint16_t *leaf)
 {
 	struct lock_recovery *s = &core->txns->search;
 	struct disk_scan scan = {.table = DISK_DATA,
@@ -40,28 +41,52 @@ static void read_rows(struct node_core *core, uint16_t partition)
 				 .bytes_max = SCAN_SIZE_MAX};
 	bool found = page_seek(blob_slice(s->cursor), &scan);
 	KV_ASSERT(found);
+	if (leaf) {
+		scan.one_leaf = true;
+		scan.leaf = *leaf;
+	}
 	actions_hold(core->out, s->cursor);
 	s->scanning = true;
 	core_scan(core, &scan, txn_search_scan_done, NULL);
 }
 
-/** No request meets a deletion list, as one meets a lock, so its keys would stay until the search came by. */
+/** The next leaf that may have heads: that of the common tag, and then one in each partition of this core (deletion_list.h). */
+static struct place leaf_of_heads(const struct node_core *core)
+{
+	uint32_t passed = core->txns->search.leaves_passed;
+	if (passed == 0)
+		return core_locate(core, slice_str(DELETION_HEAD_PREFIX));
+	return (struct place){.partition = (uint16_t)(core->config.shard + (passed - 1) * core->config.shard_count),
+			      .leaf = DELETION_LEAF};
+}
+
+static bool may_have_heads(const struct node_core *core, struct place place)
+{
+	if (place.partition % core->config.shard_count != core->config.shard)
+		return false;
+	const struct tree_leaf *leaves = tree_leaves(core, place.partition);
+	return !leaves ||
+	       (leaves[place.leaf].keys > 0 && is_worth_reading(core, tree_usage_of(core, place.partition)));
+}
+
+/**
+ * No request meets a deletion list, as one meets a lock, so its keys would stay until the search came by. These leaves are about a
+ * thousandth of the data, so one read follows another, without waiting for a tick or a tree.
+ */
 static void search_heads(struct node_core *core)
 {
-	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 	struct lock_recovery *s = &core->txns->search;
-	const struct slice prefix = slice_str(DELETION_HEAD_PREFIX);
-	const struct place place = core_locate(core, prefix);
-	s->has_heads = place.partition % core->config.shard_count != core->config.shard;
-	if (s->has_heads || (!tree_takes(core, place.partition) && trees_building(core) > 0))
-		return;
-	const struct tree_leaf *leaves = tree_leaves(core, place.partition);
-	s->has_heads = !s->cursor && leaves && leaves[place.leaf].keys == 0;
-	if (s->has_heads)
-		return;
-	scan_position_append(&cursor, (struct scan_position){.leaf = place.leaf, .key = prefix});
-	s->cursor = s->cursor ? s->cursor : blob_new(buf_slice(&cursor));
-	read_rows(core, place.partition);
+	for (;; s->leaves_passed++) {
+		const struct place place = leaf_of_heads(core);
+		s->has_heads = place.partition >= core->map->desc.partitions ||
+			       (s->leaves_passed > 0 && core->map->desc.feature_level < FEATURE_PLACED_KEYS);
+		if (s->has_heads)
+			return;
+		if (s->cursor || may_have_heads(core, place)) {
+			read_rows(core, place.partition, &place.leaf);
+			return;
+		}
+	}
 }
 
 static void on_unfinished(struct node_core *core, void *owner, const struct due_visit *visit)
@@ -102,7 +127,7 @@ static void search_partition(struct node_core *core, uint16_t partition)
 		s->scanning = true;
 		s->walk = due_walk_start(core, &plan);
 	} else if (!serves || !due_is_loading(core, partition)) {
-		read_rows(core, partition);
+		read_rows(core, partition, /* leaf= */ NULL);
 	}
 }
 
@@ -151,10 +176,10 @@ static void txn_search_scan_done(struct node_core *core, void *owner, const stru
 	for (uint32_t i = 0; i < count; i++)
 		look_at(core, &rows[i]);
 	s->scanning = false;
-	done = done || (!s->has_heads &&
-			rows[count - 1].key.leaf > core_locate(core, slice_str(DELETION_HEAD_PREFIX)).leaf);
 	s->passed += done && s->has_heads;
-	s->has_heads |= done;
+	s->leaves_passed += done && !s->has_heads;
 	blob_unref(s->cursor);
 	s->cursor = done ? NULL : blob_new(page_cursor(core->out, &rows[count - 1].key));
+	if (!s->has_heads)
+		search_heads(core);
 }

@@ -34,8 +34,9 @@
 #include "replication/txn/txn_limits.h"
 
 struct lock_recovery {
-	uint32_t passed; /* how many of this core's partitions have been searched */
-	bool has_heads;  /* the heads of deletion lists, which come first, have been searched */
+	uint32_t passed;        /* how many of this core's partitions have been searched */
+	uint32_t leaves_passed; /* of those with heads of deletion lists, which come first */
+	bool has_heads;         /* all such leaves have been searched */
 	bool scanning;
 	struct due_walk *walk; /* of the current partition; may be NULL */
 	struct blob *cursor;   /* where the search continues in the current partition; NULL: at its start */

@@ -354,22 +354,27 @@ static void on_put(struct resp_request *r, const struct msg *reply)
 
 static const struct resp_request_events put_events = {.build = build_put, .done = on_put};
 
-/** Puts the list beside the first key that it deletes. */
-static void name_list(struct resp_deletions *d)
+/** Puts the list beside the first key that it deletes. False if the search for such a name has to go on. */
+static bool name_list(struct resp_deletions *d)
 {
 	const struct map_desc *map = &d->engine->core->map->desc;
 	const struct resp_deletions_entry *e = d->first;
+	struct deletion_name *name = &d->list.name;
+	if (!name->is_placed)
+		name->id = d->engine->host->secret(d->engine);
+	name->is_placed |= map->feature_level >= FEATURE_PLACED_KEYS;
+	if (!name->is_placed)
+		return true;
 	while (!e->deleted)
 		e = e->next;
-	d->list.name.id =
-		deletion_place(d->engine->host->secret(d->engine), slice_of(e->key, e->size), map->partitions);
-	d->list.name.is_placed = map->feature_level >= FEATURE_PLACED_KEYS;
+	return deletion_place(&name->id, slice_of(e->key, e->size), map->partitions);
 }
 
 static void put_head(struct resp_deletions *d)
 {
+	if (!name_list(d))
+		return;
 	d->list.stage = STAGE_CHUNKS;
-	name_list(d);
 	d->list.unwritten = d->first;
 	buf_clear(&d->body);
 	deletion_head_encode(d->list.head, buf_extend(&d->body, DELETION_HEAD_SIZE));

@@ -4,10 +4,13 @@
 
 #include "base/mutant.h"
 #include "proto/retry.h"
+#include "replication/model/deletion_list.h"
 #include "replication/model/rewrite.h"
 #include "replication/model/value_delta.h"
 #include "replication/op/op_limits.h"
+#include "replication/txn/deleter.h"
 #include "replication/txn/txn_limits.h"
+#include "replication/txn/txns.h"
 #include "tests/unit/replication/txn/bank.h"
 
 static void assert_reads_at(struct cluster *c, enum msg_level level, const char *key, const char *value)
@@ -526,6 +529,35 @@ static void an_unknown_bucket_is_ordinary_unless_the_client_knows_better(void **
 	cluster_free(c);
 }
 
+static void a_restart_finds_the_heads_of_deletion_lists_first(void **state)
+{
+	struct cluster *c = bank();
+	char deleted[] = "a", key[DELETION_KEY_SIZE + 1] = {0};
+	uint8_t value[DELETION_HEAD_SIZE];
+	struct deletion_name name = {.is_placed = true};
+	while (data_key(deleted).partition != PARTITIONS - 1)
+		deleted[0]++;
+	while (!deletion_place(&name.id, slice_str(deleted), PARTITIONS))
+		continue;
+	deletion_key_make(name, DELETION_HEAD, (uint8_t *)key);
+	assert_int_equal(data_key(key).partition, PARTITIONS - 1);
+	assert_int_equal(data_key(key).leaf, DELETION_LEAF);
+
+	drop(c, ANY, ANY, OP_READ, FOR_BOTH); /* so that nobody finishes the list */
+	struct msg_request r = strong;
+	r.value = deletion_head_encode((struct deletion_head){.cutoff = clock_of(c, 0)}, value);
+	assert_int_equal(call(c, 0, OP_PUT, key, NULL, r), KV_OK);
+	for (node_id i = 0; i < 3; i++)
+		crash(c, i);
+
+	start(c, 0);
+	const struct node_core *core = c->nodes[0].core;
+	while (!deleter_is_pending(core) && core->txns->search.passed == 0)
+		pass(c, TICK_US);
+	assert_int_equal(core->txns->search.passed, 0);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -554,6 +586,7 @@ int main(void)
 		WITH_BOTH(nearly_full_disks_end_locks_and_take_no_new_ones),
 		WITH_BOTH(other_buckets_and_the_records_themselves_are_refused),
 		WITH_BOTH(an_unknown_bucket_is_ordinary_unless_the_client_knows_better),
+		WITH_JOURNAL(a_restart_finds_the_heads_of_deletion_lists_first),
 	};
 	return test_run("core_txn", tests);
 }
