@@ -75,10 +75,34 @@ void staging_add(struct staging *s, struct slice items)
 	s->error.in_doubt = false; /* the real key is untouched */
 }
 
+/** All fields have expired, so the put with OPTIONS leaves no value. */
+static void commit_nothing(struct staging *s, const struct kv_options *options)
+{
+	struct kv_options o = s->options;
+	o.expected = options->expected;
+	o.if_present = options->if_present;
+	o.fence = options->fence;
+	s->exists = false;
+	s->error = (struct kv_error){0};
+	if (options->if_absent) {
+		struct kv_txn *txn = kv_txn_new();
+		kv_txn_if_absent(txn, o.bucket, ctl_slice(s->key));
+		(void)RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, &s->options, txn, NULL, &s->error));
+		kv_txn_free(txn);
+	} else {
+		(void)RATE_LIMIT_RETRY(&s->error, kv_del(s->client, &o, ctl_slice(s->key), NULL, &s->error));
+	}
+}
+
 void staging_commit(struct staging *s, const struct kv_options *options)
 {
-	if (!s->exists || (s->error.status != KV_OK && s->error.status != KV_CONDITION_FAILED))
+	if (s->error.status != KV_OK && s->error.status != KV_CONDITION_FAILED)
 		return;
+	if (!s->exists) {
+		if (item_sender_may_have_lapsed(&s->sender))
+			commit_nothing(s, options);
+		return;
+	}
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_txn *txn = kv_txn_new();
 	size_t failed, conditions = kv_txn_move(txn, options, ctl_slice(buf_slice(&s->name)), ctl_slice(s->key));
@@ -86,7 +110,7 @@ void staging_commit(struct staging *s, const struct kv_options *options)
 		RATE_LIMIT_RETRY(&s->error, kv_txn_commit(s->client, &s->options, txn, &item, &s->error)) != KV_OK;
 	if (s->error.status == KV_CONDITION_FAILED && kv_txn_failed(&item, &failed) && failed < conditions) {
 		if (item_sender_may_have_lapsed(&s->sender))
-			s->error = (struct kv_error){0}; /* nothing is left to store */
+			commit_nothing(s, options);
 		else
 			note_expiry(s);
 	}

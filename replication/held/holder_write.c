@@ -2,6 +2,7 @@
 #include "replication/held/holder_write.h"
 
 #include "base/mutant.h"
+#include "collection/field_expiry.h"
 #include "collection/operand.h"
 #include "replication/bucket/policy.h"
 #include "replication/held/held.h"
@@ -176,7 +177,7 @@ static void hold_on_changed(const struct holder_key *key, const struct held_writ
 	if (takes_our_expiry && ours.exists && replay.value.exists)
 		replay.value.expires_ms = ours.expires_ms;
 
-	if (replay.lost || (change.flags & ~HELD_TOUCHES))
+	if (replay.lost || (change.flags & ~HELD_TOUCHES) || coll_has_expiry(replay.value.type, replay.value.bytes))
 		refuse(key, KV_CONFLICT,
 		       "the keys have no quorum, and one of them changed while the others were being held");
 	else

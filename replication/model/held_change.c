@@ -43,6 +43,7 @@ enum held_action held_action_of(enum update_action action, uint32_t command_flag
 struct field_content {
 	bool exists;
 	struct slice bytes;
+	uint64_t expires_ms; /* only the other side's fields can have one */
 };
 
 static bool same_content(struct field_content a, struct field_content b)
@@ -84,7 +85,7 @@ static struct field_content take_field(struct field_walk *f, struct slice name)
 		next_field(f);
 	if (!f->has_item || !slice_equal(f->item.member, name))
 		return (struct field_content){0};
-	const struct field_content found = {true, f->item.value};
+	const struct field_content found = {true, f->item.value, f->item.expires_ms};
 	next_field(f);
 	return found;
 }
@@ -154,7 +155,7 @@ static bool take_note(struct reader *in, struct field_note *ret)
 {
 	ret->name = coll_read_sized(in);
 	uint8_t bits = reader_u8(in);
-	ret->was = (struct field_content){bits & NOTE_EXISTED, coll_read_sized(in)};
+	ret->was = (struct field_content){.exists = bits & NOTE_EXISTED, .bytes = coll_read_sized(in)};
 	ret->adds = bits & NOTE_ADDS;
 	return !in->failed;
 }
@@ -366,17 +367,18 @@ static bool add_difference(struct field_content was, struct field_content ours, 
 	long double real = floats[0] + (floats[1] - floats[2]);
 	if (are_integers ? sum < INT64_MIN || sum > INT64_MAX : !__builtin_isfinite(real))
 		return false;
-	*theirs = (struct field_content){true, are_integers ? write_number((int64_t)sum, text)
-							    : decimal_format_float(real, text)};
+	theirs->exists = true;
+	theirs->bytes = are_integers ? write_number((int64_t)sum, text) : decimal_format_float(real, text);
 	return true;
 }
 
-static void append_field(struct buf *out, enum value_type type, struct slice name, struct slice bytes)
+/** OUT begins with the header, unless it is a string. */
+static void append_field(struct buf *out, enum value_type type, const struct coll_item *field)
 {
 	if (type == VALUE_STRING)
-		buf_append_slice(out, bytes);
+		buf_append_slice(out, field->value);
 	else
-		coll_append_item(out, type, &(struct coll_item){.member = name, .value = bytes});
+		coll_append_to_value(out, 0, type, field);
 }
 
 enum field_fate { FIELD_OURS, FIELD_THEIRS, FIELD_ADDS, FIELD_LOSES };
@@ -387,6 +389,12 @@ static enum field_fate fate_of_field(const struct field_note *n, struct field_co
 	/* They have added it after our removal. */
 	if (!ours.exists && order == HELD_BEFORE_THEIRS)
 		return FIELD_THEIRS;
+
+	/* They have given it an expiry, which setting it would remove. */
+	if (theirs.expires_ms != 0 && ours.exists && !n->adds) {
+		bool is_known = same_content(theirs, n->was) || same_content(theirs, ours);
+		return is_known && order == HELD_AFTER_THEIRS ? FIELD_OURS : FIELD_LOSES;
+	}
 
 	/* It is as the holder found it. */
 	if (same_content(theirs, n->was))
@@ -416,7 +424,7 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 	char text[DECIMAL_FLOAT_SIZE];
 	for (struct reader in = reader_of(c->notes); take_note(&in, &n);) {
 		for (; is_before(&theirs, n.name); next_field(&theirs), count++)
-			append_field(out, c->type, theirs.item.member, theirs.item.value);
+			append_field(out, c->type, &theirs.item);
 
 		const struct field_content own = take_field(&ours, n.name);
 		const struct field_content found = take_field(&theirs, n.name);
@@ -424,6 +432,7 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 		switch (fate_of_field(&n, own, found, order)) {
 		case FIELD_OURS:
 			merged = own;
+			merged.expires_ms = n.adds ? found.expires_ms : 0;
 			break;
 		case FIELD_THEIRS:
 			break;
@@ -437,7 +446,10 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 		}
 
 		if (merged.exists) {
-			append_field(out, c->type, n.name, merged.bytes);
+			append_field(out, c->type,
+				     &(struct coll_item){.member = n.name,
+							 .value = merged.bytes,
+							 .expires_ms = merged.expires_ms});
 			count++;
 		} else if (found.exists) {
 			r->removes = true;
@@ -446,28 +458,30 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 		add_note(&r->notes, &n, merged);
 	}
 	for (; theirs.has_item; next_field(&theirs), count++)
-		append_field(out, c->type, theirs.item.member, theirs.item.value);
+		append_field(out, c->type, &theirs.item);
 	return count;
 }
 
 static bool has_fields_of(const struct held_value *v, enum value_type type)
 {
-	return !v->exists || (v->type == type && held_value_merges(type, v->bytes));
+	if (!v->exists || v->type != type)
+		return !v->exists;
+	return type == VALUE_HASH ? !coll_is_root(type, v->bytes) : held_value_merges(type, v->bytes);
 }
 
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
 			enum held_order order, uint32_t size_max, struct held_replay *ret)
 {
-	CLEANUP(buf_release) struct buf items = BUF_INIT;
 	KV_ASSERT(ret->bytes.size == 0 && ret->notes.size == 0);
 	ret->value = *theirs;
 	ret->lost = c->notes.size > 0 && !(has_fields_of(ours, c->type) && has_fields_of(theirs, c->type));
 	if (c->notes.size == 0 || ret->lost)
 		return;
-	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), order, &items, ret);
 	if (c->type != VALUE_STRING)
-		coll_append_header(&ret->bytes, count);
-	buf_append_slice(&ret->bytes, buf_slice(&items));
+		coll_append_header(&ret->bytes, 0);
+	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), order, &ret->bytes, ret);
+	if (c->type != VALUE_STRING)
+		store_le32(ret->bytes.data + 1, count);
 	if (ret->bytes.size > MAX((size_t)size_max, theirs->bytes.size))
 		ret->lost = true;
 	else if (count > 0)

@@ -120,6 +120,16 @@ def a_key_is_gone_with_its_last_field(c):
         equal(replies[-1], [':0', ':1'])
 
 
+def a_script_sees_no_hash_without_fields(c):
+    script = "return {redis.call('exists', KEYS[1]), redis.call('hlen', KEYS[1])}"
+    create(c, 'instant')
+    with selected(c, 'instant') as r:
+        for _ in range(20):
+            equal(r('HSETEX', 'k', 'PX', 30, 'FIELDS', 1, 'a', 1), ':1')
+            while (seen := r('EVAL_RO', script, 1, 'k')) != [':0', ':0']:
+                equal(seen, [':1', ':1'])
+
+
 def the_space_returns_without_a_read(c):
     create(c, 'space')
     with selected(c, 'space') as r:
@@ -206,6 +216,7 @@ def a_load_passes_over_fields_that_have_expired(c):
     rows = [{'key': key, 'type': 'hash', 'part': part + 1, 'more': part < 2, 'value': value}
             for key, last in (('some', [['z', 'v']]), ('none', [['z', 'v', 1]]))
             for part, value in enumerate([expired[:3000], expired[3000:], last])]
+    c.must('put', 'none', 'is replaced', '--bucket', 'late', '-c', 'strong', *SLOW)
     c.must('load', '-', '--bucket', 'late', *SLOW, stdin=''.join(json.dumps(row) + '\n' for row in rows).encode(),
            seconds=PATIENCE)
     equal([(row['key'], row['value']) for row in c.json('scan', '--bucket', 'late')], [('some', {'z': 'v'})])
@@ -273,12 +284,34 @@ def without_a_quorum_reads_hide_fields_and_writes_are_refused(c):
               [':0', [b'new'], [(b'a', ':-1')]])
 
 
+def a_held_write_merges_with_fields_that_have_got_an_expiry(c):
+    c.must('bucket', 'create', 'merges', '--strong-writes', '-c', 'available', *SLOW)
+    with selected(c, 'merges') as r:
+        equal(r('HSET', 'h', 'b', 1, 'n', 1), ':2')
+        c.must('get', 'h', '--bucket', 'merges', '-c', 'eventual', '--replies', 'all')
+        c.kill('n2')
+        c.kill('n3')
+        until_alone(c)
+        equal([r('HSET', 'h', 'a', 1), r('HINCRBY', 'h', 'n', 2)], [':1', ':3'])
+    c.kill('n1')
+    c.start('n2')
+    c.start('n3')
+    with selected(c, 'merges', 1) as r:
+        command = 'KV.WITH', 'strong', 'HPEXPIREAT', 'h', LATER, 'FIELDS', 2, 'b', 'n'
+        wait_for('the majority', lambda: r(*command) == [':1', ':1'], PATIENCE)
+        c.start('n1')
+        merged = [b'a', b'1', b'b', b'1', b'n', b'3']
+        wait_for('the landing', lambda: r('KV.WITH', 'strong', 'HGETALL', 'h') == merged, PATIENCE)
+        equal(expiries(r, 'h'), [(b'a', ':-1'), (b'b', f':{LATER}'), (b'n', f':{LATER}')])
+
+
 TESTS = [no_read_shows_an_expired_field, the_word_fields_is_required, a_key_is_gone_with_its_last_field,
-         the_space_returns_without_a_read, a_watcher_hears_of_an_expiry,
+         a_script_sees_no_hash_without_fields, the_space_returns_without_a_read, a_watcher_hears_of_an_expiry,
          a_client_of_an_earlier_release_gets_the_format_that_it_knows, every_copy_keeps_the_times,
          a_copied_key_keeps_the_times, a_load_passes_over_fields_that_have_expired,
          a_load_from_valkey_keeps_the_times_and_follows_them,
-         without_a_quorum_reads_hide_fields_and_writes_are_refused]
+         without_a_quorum_reads_hide_fields_and_writes_are_refused,
+         a_held_write_merges_with_fields_that_have_got_an_expiry]
 
 
 def main(kvctl, kvd):

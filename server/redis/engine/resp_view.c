@@ -2,6 +2,7 @@
 #include "server/redis/engine/resp_view.h"
 
 #include "base/mutant.h"
+#include "collection/field_expiry.h"
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
 #include "replication/core/page_loss.h"
@@ -260,14 +261,21 @@ bool resp_view_waits(const struct resp_view *v)
 	       (v->deletions && resp_deletions_wait(v->deletions));
 }
 
+/** EXPIRES_MS is 0 for never. */
+static void note_expiry(struct resp_view *v, uint64_t expires_ms)
+{
+	if (expires_ms != 0 && (v->expires_ms == 0 || expires_ms < v->expires_ms))
+		v->expires_ms = expires_ms;
+}
+
 /** Takes over the reference that VALUE holds. */
 static void set_value(struct resp_view *v, struct view_key *k, struct key_value value)
 {
 	resp_view_resize(v, blob_slice(k->now.value).size, blob_slice(value.value).size);
 	blob_unref(k->now.value);
 	k->now = value;
-	if (value.expires_ms != 0 && (v->expires_ms == 0 || value.expires_ms < v->expires_ms))
-		v->expires_ms = value.expires_ms;
+	note_expiry(v, value.expires_ms);
+	note_expiry(v, coll_lapse_ms(value.type, blob_slice(value.value), UINT64_MAX));
 }
 
 void resp_view_start_read(struct resp_view *v, const struct resp_request_events *events, void *data)
