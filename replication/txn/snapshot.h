@@ -10,7 +10,6 @@
  *
  * A batch read (batch_read.h) is tried first, and usually makes all that unnecessary. If it leaves keys unsettled, only those are read
  * strongly. It stands for the first round of the others, and one more batch read confirms them in each later round.
- * If it comes to locks, those *quiet* keys get none: the commit reads them in one batch while it holds the others (commit.h).
  */
 #ifndef KV_REPLICATION_TXN_SNAPSHOT_H
 #define KV_REPLICATION_TXN_SNAPSHOT_H
