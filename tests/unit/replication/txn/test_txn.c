@@ -233,7 +233,7 @@ static void a_delta_that_does_not_fit_is_reported(void **state)
 	assert_reads(c, 0, "a", "10");
 	const struct core_stats stats = stats_of(c, 0);
 	assert_int_equal(stats.txn_writes_lost, 1);
-	assert_slice_equal(slice_of(stats.lost_writes[0].key, stats.lost_writes[0].key_size), slice_str("a"));
+	assert_slice_equal(slice_of(stats.lost_writes[0].key.start, stats.lost_writes[0].key.size), slice_str("a"));
 	cluster_free(c);
 }
 
