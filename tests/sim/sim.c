@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/bytes.h"
+#include "base/feature.h"
 #include "base/hash.h"
 #include "proto/codec.h"
 #include "replication/handoff/handoff_limits.h"
@@ -401,7 +402,7 @@ static void cluster_seed(struct sim *sim)
 		.config_epochs = epochs,
 		.voter_count = first_count(sim) >= 3 ? 3 : 1,
 		.voters = {0, 1, 2},
-		.feature_level = feature_level_of(SIM_FEATURES),
+		.feature_level = o->upgrades ? FEATURE_LOCK_JOURNAL - 1 : feature_level_of(SIM_FEATURES),
 		.settings = {.deletes_keep_ms = (uint32_t)o->gc_grace_ms, .value_size_max = VALUE_SIZE_DEFAULT_MAX},
 	};
 	map.region_count = sim_layout_first(o, map.regions);

@@ -123,12 +123,13 @@ struct sim_options {
 	uint32_t swap_pct;           /* of changes of a machine's address: two swap theirs */
 	usec_t tick_us;              /* of the cores; 0 = default */
 	bool buggify;
-	bool codec;   /* frames travel as bytes; otherwise messages are copied */
-	bool scans;   /* every other strong get is sent as a strong scan for its key */
-	bool ranges;  /* a further client runs ordered scans (ranges.h) */
-	bool watches; /* consumers follow the keys (watch/watchers.h) */
-	bool reverts; /* nodes detect rollbacks, and a disk is reverted (faults/revert.h) */
-	bool costs;   /* rounds and writes of each operation are counted */
+	bool upgrades; /* it begins with intents for locks, and the operator tries to finalize the upgrade */
+	bool codec;    /* frames travel as bytes; otherwise messages are copied */
+	bool scans;    /* every other strong get is sent as a strong scan for its key */
+	bool ranges;   /* a further client runs ordered scans (ranges.h) */
+	bool watches;  /* consumers follow the keys (watch/watchers.h) */
+	bool reverts;  /* nodes detect rollbacks, and a disk is reverted (faults/revert.h) */
+	bool costs;    /* rounds and writes of each operation are counted */
 
 	struct sim_layout layout; /* off: no regions in the map */
 

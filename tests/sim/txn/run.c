@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/run.h"
 
+#include "base/hash.h"
 #include "replication/core/core.h"
 #include "replication/model/txn_record.h"
 #include "replication/peers/detector.h"
@@ -21,9 +22,12 @@
 
 enum { CLIENTS_MIN = 4, OPS_MOST = 200, DISTANT_TRIPS = 500 /* that a phase may take between regions */ };
 
+enum { UPGRADES_ONE_IN = 3 };
+
 void sim_options_make_txn(struct sim_options *o)
 {
 	o->mix.txn = true;
+	o->upgrades = hash_u64(o->seed + 1) % UPGRADES_ONE_IN == 0;
 	o->client_count = MAX(o->client_count, (uint32_t)CLIENTS_MIN);
 	o->op_count = MIN(o->op_count, (uint32_t)OPS_MOST);
 	o->slots_max = 0; /* that limit is checked against the plain workload's keys */

@@ -36,9 +36,10 @@ static void a_batch_of_seeds_with_transactions_is_clean(void **state)
 	assert_true(batch_hit("txn_reads_batch") && batch_hit("prepare_hedges"));
 	assert_true(batch_hit("txn_reads_confirmed") && batch_hit("batch_offer_taken"));
 	assert_true(batch_hit("txn_key_stays_absent"));
-	assert_true(batch_hit("txn_validated") && batch_hit("txn_locks_after_all"));
-	assert_true(batch_hit("txn_lock_declined") && batch_hit("batch_read_loaded"));
-	assert_true(batch_hit("look_awaits_decision"));
+	assert_true(batch_hit("batch_read_loaded"));
+	assert_true(batch_hit("lock_renews_key") && batch_hit("lock_taken_over") && batch_hit("lock_restored"));
+	assert_true(batch_hit("lock_ends_by_record") && batch_hit("lock_ends_by_quorum"));
+	assert_true(batch_hit("lock_seen_through") && batch_hit("lock_wounds") && batch_hit("lock_gets_row"));
 	assert_true(cover.ops_done > 50 * count);
 	assert_true(cover.ops_failed > 0 && cover.ops_doubt > 0 && cover.ops_retried > 0);
 	assert_true(cover.told_committed > 0 && cover.told_never > 0);

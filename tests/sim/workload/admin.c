@@ -58,6 +58,8 @@ void admin_ask(struct sim *sim, const struct sim_node *whom, struct msg_change c
 	after(sim, loses_patience, (ASK_DEADLINE_MS + 200) * USEC_PER_MSEC)->a = a->turn;
 }
 
+#define FINALIZE_MAX_US (20 * USEC_PER_SEC)
+
 static void ask(struct sim *sim, struct msg_change change)
 {
 	struct sim_node *whom = pick(sim, is_up_member);
@@ -636,10 +638,24 @@ void admin_machine_is_free(struct sim *sim, struct sim_node *n)
 	after(sim, comes_back, sim->healed ? MIN(us, USEC_PER_SEC) : us)->node = n->index;
 }
 
+/* Nobody waits for the response, so it may fail. */
+static void finalizes(struct sim *sim, struct sim_event *event)
+{
+	const struct sim_node *whom = pick(sim, is_up_member);
+	const struct msg m = {
+		.opcode = OP_CLUSTER_CHANGE,
+		.id = UINT32_MAX,
+		.change = {.kind = CHANGE_FINALIZE, .node = NODE_NONE, .deadline_ms = ASK_DEADLINE_MS}};
+	if (whom && !sim->healed)
+		sim_send(sim, sim_client_end(sim, sim_admin_client(sim)), whom->index, &m, m.id);
+}
+
 void admin_start(struct sim *sim)
 {
 	const struct sim_options *o = &sim->options;
 	sim->admin.left = o->change_count;
+	if (o->upgrades)
+		after(sim, finalizes, rng_below(&sim->change_rng, FINALIZE_MAX_US));
 	if (o->membership && o->change_every_us)
 		after(sim, works, rng_between(&sim->change_rng, 0, 2 * o->change_every_us));
 }
