@@ -10,9 +10,8 @@
 #define LONG_RUN     8u   /* reads, or operations on one key, that are worth a batch of their own */
 #define RUNS_MIN     3u   /* keys in a row from which a transaction is quicker than one request each */
 #define CORE_REPEATS 256u /* further steps on the same keys that a core is given to evaluate */
-#define CROWD        32u  /* busy pipelines that fill the messages and fsyncs of a shard */
-#define CROWD_DEEP   128u /* among so many, a pipeline of up to twice their mean length counts as short */
-#define HOT_WRITERS  2u   /* other batches that write a key which is hot */
+
+#define HOT_WRITERS  2u /* other batches that write a key which is hot */
 #define CONTENDED_US USEC_PER_SEC
 
 /** What the rules know about a prefix of a queue. */
@@ -92,15 +91,6 @@ static bool lacks_transactions(const struct facts *f, const struct facts *next)
 		!(f->first->policy.strong_writes && next->last->policy.strong_writes));
 }
 
-/** Many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time. */
-static bool writes_in_crowd(const struct facts *f, const struct facts *next)
-{
-	const struct resp_pipeline *p = f->first->pipeline;
-	const struct resp_engine *e = p->engine;
-	size_t short_count = CROWD + (e->busy >= CROWD_DEEP ? 2 * e->op_count / e->busy : 0);
-	return next->writes && e->busy >= CROWD && p->count <= short_count && node_core_span_us(e->core) == 0;
-}
-
 /** A transaction locks a key for several round trips, while single requests share ballots. One writer makes a snapshot lock. */
 static bool meets_hot_key(const struct facts *f, const struct facts *next)
 {
@@ -132,8 +122,8 @@ static bool must_end(const struct facts *f, const struct facts *next)
 {
 	if (needs_own_commit(f, next) || is_full(f, next) || lacks_transactions(f, next))
 		return true;
-	return !shares_for_free(next) && (writes_in_crowd(f, next) || meets_hot_key(f, next) ||
-					  ends_long_run(f, next) || begins_many_reads(f, next));
+	return !shares_for_free(next) &&
+	       (meets_hot_key(f, next) || ends_long_run(f, next) || begins_many_reads(f, next));
 }
 
 /** F with OP appended, which brings NEW_KEYS. */

@@ -91,8 +91,6 @@ struct resp_engine {
 	struct ilist requests, groups;
 	struct hmap lines;             /* of the groups that others may join, by the hash of their key */
 	struct hmap waits, wait_lines; /* the keys and the lines of resp_wait.h */
-	uint32_t busy;                 /* how many pipelines have operations */
-	size_t op_count;               /* the operations of all pipelines */
 	hlc_t instant;                 /* the cluster's time at the last operation on a view */
 	uint32_t unserved;             /* partitions without a quorum, as counted for resp_local.h */
 	usec_t unserved_until_us;

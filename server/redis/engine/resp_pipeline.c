@@ -110,8 +110,7 @@ void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op)
 		memset(&op->method, 0, sizeof *op - offsetof(struct resp_op, method));
 	op->pipeline = p;
 	op->queue = &p->main;
-	p->engine->busy += p->count++ == 0;
-	p->engine->op_count++;
+	p->count++;
 	resp_op_examine(op);
 	ilist_push_back(&p->main.ops, &op->link);
 }
@@ -196,8 +195,7 @@ void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 	struct resp_queue *q = op->queue;
 	uncount(op);
 	ilist_remove(&op->link);
-	op->pipeline->engine->busy -= --op->pipeline->count == 0;
-	op->pipeline->engine->op_count--;
+	op->pipeline->count--;
 	if (!failure)
 		q->room = MIN(q->room + 1, RESP_BATCH_STEPS);
 	else if (!op->hurried && resp_failure_is_outage(failure))
@@ -267,8 +265,6 @@ static void drop_ops(struct resp_queue *q)
 
 void resp_pipeline_release(struct resp_pipeline *p)
 {
-	p->engine->busy -= p->count > 0;
-	p->engine->op_count -= p->count;
 	drop_ops(&p->main);
 	while (ilist_pop_front(&p->ready))
 		continue;
