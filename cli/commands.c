@@ -345,7 +345,7 @@ static const struct command table[] = {
 	 "  MARK        weak is normal after hinted handoff: a strong read confirms such a copy before using it\n"
 	 "  HINTS_FOR   the nodes for which this node holds a pending hint for the key\n"
 	 "  EQUAL       how long ago repair last found the partition in sync with the other replicas\n"
-	 "Exit code 3 if no replica has the key, 5 if the key has no quorum, 10 if a record is damaged.\n",
+	 "Exit code 3 if no replica has the key, 5 if it has no quorum or stays locked, 10 if a record is damaged.\n",
 	 FLAGS(ASK, FLAG_BUCKET), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_explain},
 	{CLUSTER, "doctor", "", "diagnose problems in the cluster and suggest fixes",
 	 "Queries every node twice, one second apart, and checks nodes, network links, clocks, disks,\n"

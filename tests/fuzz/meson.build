@@ -17,6 +17,7 @@ fuzz_targets = [
   {'name': 'session', 'sources': [], 'deps': [proto_dep]},
   {'name': 'tree_journal', 'sources': [], 'deps': [replication_dep]},
   {'name': 'unfinished_row', 'sources': [], 'deps': [replication_dep]},
+  {'name': 'lock', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [backup_dep]},
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},
   {'name': 'packed_row', 'sources': [], 'deps': [storage_packed_dep]},
