@@ -21,13 +21,13 @@ BALANCE, BACKUPS, CONDITION_FAILED, REFUSED = 1000, 3, 4, 11
 
 
 @contextlib.contextmanager
-def transfers(c):
-    """Yields the replies so far. A client at each node moves money until the block ends."""
+def transfers(c, ending=()):
+    """Yields the replies so far. A client at each node moves money until the block ends, or one of the errors ENDING."""
     replies, ended = [], threading.Event()
 
     def move(seed, address):
         rng = random.Random(seed)
-        with Connection(address) as r:
+        with Connection(address) as r, contextlib.suppress(*ending):
             r('SELECT', 'bank')
             while not ended.is_set():
                 giver, *takers = rng.sample(ACCOUNTS, 3)
@@ -101,15 +101,39 @@ def a_name_that_is_taken_stops_the_restore_before_it_changes_anything(c):
         claim(b'auditor', 'in', new.run('role', 'ls')[1])
 
 
+def salvage(c):
+    salvaged = [c.path(node) for node in NODES]
+    for node, path in zip(NODES, salvaged):
+        subprocess.run([c.environment['KVD'], '--salvage', os.path.join(c.dir, node, 'data'), path], check=True,
+                       capture_output=True, timeout=60)
+    return salvaged
+
+
+def open_accounts(c):
+    c.must('bucket', 'create', 'bank', '--strong-writes', '-c', 'strong')
+    c.must('mput', '--bucket', 'bank', '--timeout', '20s',
+           *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
+
+
+def a_salvage_and_a_restart_have_the_sum_after_all_nodes_are_killed(_):
+    with Cluster(*sys.argv[1:3], nodes=len(NODES)) as c:
+        open_accounts(c)
+        with transfers(c, ending=[OSError]) as replies:
+            await_commits(replies, 100)
+            for node in NODES:
+                c.kill(node)
+        balances(read_backup(c, '--yes', *salvage(c))[1])
+
+        c.must('dev', 'up', '--dir', c.dir)
+        balances(c.json('scan', '--bucket', 'bank', '-c', 'strong', '--timeout', '20s'))
+
+
 def parts_that_cannot_promise_it_need_consent(c):
     few = parts(c, 'b0', NODES[:1])
     equal(read_backup(c, *few)[0], REFUSED)
     contains(read_backup(c, '--yes', *few)[2], 'transactions may be restored in part')
     c.must('dev', 'down', '--dir', c.dir)
-    salvaged = [c.path(node) for node in NODES]
-    for node, path in zip(NODES, salvaged):
-        subprocess.run([c.environment['KVD'], '--salvage', os.path.join(c.dir, node, 'data'), path], check=True,
-                       capture_output=True, timeout=60)
+    salvaged = salvage(c)
     code, rows, talk = read_backup(c, *salvaged)
     equal((code, rows), (REFUSED, []))
     contains(talk, 'transactions were not paused')
@@ -130,12 +154,11 @@ def a_silent_node_makes_a_backup_take_the_hold(_):
 
 def main():
     with Cluster(*sys.argv[1:3], nodes=len(NODES)) as c:
-        c.must('bucket', 'create', 'bank', '--strong-writes', '-c', 'strong')
-        c.must('mput', '--bucket', 'bank', '--timeout', '20s',
-               *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
+        open_accounts(c)
         return run_tests([every_backup_has_the_same_sum, a_restored_cluster_has_the_sum,
                           a_name_that_is_taken_stops_the_restore_before_it_changes_anything,
-                          parts_that_cannot_promise_it_need_consent, a_silent_node_makes_a_backup_take_the_hold], c)
+                          parts_that_cannot_promise_it_need_consent, a_silent_node_makes_a_backup_take_the_hold,
+                          a_salvage_and_a_restart_have_the_sum_after_all_nodes_are_killed], c)
 
 
 if __name__ == '__main__':
