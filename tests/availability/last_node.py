@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How Redis clients choose a level, and what works on the last node of three: the table in docs/reference/levels.md.
+"""How Redis clients choose a level, and what works on the last node of three, as in docs/reference/levels.md.
 
 usage: last_node.py KVCTL KVD      (TAP on stdout)
 """

@@ -22,7 +22,7 @@ BALANCE, BACKUPS, CONDITION_FAILED, REFUSED = 1000, 3, 4, 11
 
 @contextlib.contextmanager
 def transfers(c, ending=()):
-    """Yields the replies so far. A client at each node moves money until the block ends, or one of the errors ENDING."""
+    """Yields the replies so far. A client at each node moves money until the block ends, or an error in ENDING."""
     replies, ended = [], threading.Event()
 
     def move(seed, address):

@@ -76,7 +76,7 @@ def every_reader_sees_the_full_values(kvctl, kvd, *_):
         claim(metric(c, 'data_bytes'), '>', SIZE)
 
         c.must('backup', 'create', 'b', seconds=PATIENCE)
-        equal(format_of(c.data('n1') / 'backups/b'), 8)
+        equal(format_of(c.data('n1') / 'backups/b'), 9)
         assert_has_rows(succeeds(run_kvd(c, '--read-backup', c.data('n1') / 'backups/b')))
         c.kill('n1')
         assert_salvages(c)

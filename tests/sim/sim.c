@@ -551,7 +551,8 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 	sim->costs.counting = options->costs;
 	sim->frame_arena = (struct arena){.limit = FRAME_ARENA_MAX, .keep = SPARE_BYTES_MAX};
 	net_init(&sim->net, &sim->net_rng,
-		 options->node_count + options->client_count + (options->membership || options->ranges));
+		 options->node_count + options->client_count +
+			 (options->membership || options->ranges || options->upgrades));
 	sim_regions_init(sim);
 	/* Two clocks are apart by twice the skew and what they drift in a run. A hybrid clock runs ahead of neither. */
 	usec_t skew_us = 2 * options->skew_max_us + 400 * (usec_t)options->drift_max_ppm + USEC_PER_MSEC;
