@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/lock_message.h"
+#include "replication/model/life.h"
 
-enum { COPY_TOMBSTONE = 1, COPY_WEAK = 2, COPY_INTENT = 4, COPY_HAS_VALUE = 8 };
+enum { COPY_TOMBSTONE = 1, COPY_WEAK = 2, COPY_INTENT = 4, COPY_HAS_VALUE = 8, COPY_HAS_LIFE = 64 };
 
 void lock_head_append(struct buf *out, const struct lock_head *head)
 {
@@ -59,7 +60,30 @@ static uint8_t flags_of(const struct record *rec)
 		flags |= COPY_INTENT;
 	if (rec->has_value)
 		flags |= COPY_HAS_VALUE;
+	if (rec->life.born != 0)
+		flags |= COPY_HAS_LIFE;
 	return (uint8_t)flags;
+}
+
+static void life_append(struct buf *out, const struct record_life *life)
+{
+	buf_append_le64(out, life->born);
+	buf_append_le64(out, life->set);
+	buf_append_le64(out, life->deleted);
+	buf_append_le64(out, life->begun);
+	sized_append(out, life->marks);
+}
+
+static struct record_life life_take(struct reader *in)
+{
+	struct record_life life = {.born = reader_le64(in)};
+
+	life.set = reader_le64(in);
+	life.deleted = reader_le64(in);
+	life.begun = reader_le64(in);
+	life.marks = sized_take(in);
+	in->failed |= life.born == 0 || life.marks.size % LIFE_MARK_SIZE != 0;
+	return life;
 }
 
 void lock_copy_append(struct buf *out, const struct lock_copy *copy)
@@ -86,6 +110,9 @@ void lock_copy_append(struct buf *out, const struct lock_copy *copy)
 	buf_append_u8(out, (uint8_t)rec->type);
 	buf_append_u8(out, flags_of(rec));
 	buf_append_le32(out, rec->value_size);
+	buf_append_le64(out, rec->value_hash);
+	if (rec->life.born != 0)
+		life_append(out, &rec->life);
 	if (rec->has_value)
 		buf_append_slice(out, rec->value);
 }
@@ -118,6 +145,9 @@ struct lock_copy lock_copy_take(struct reader *in)
 	rec->intent = flags & COPY_INTENT ? INTENT_ON_VALUE : INTENT_NONE;
 	rec->has_value = flags & COPY_HAS_VALUE;
 	rec->value_size = reader_le32(in);
+	rec->value_hash = reader_le64(in);
+	if (flags & COPY_HAS_LIFE)
+		rec->life = life_take(in);
 	if (rec->has_value)
 		rec->value = slice_of(reader_take(in, rec->value_size), rec->value_size);
 
@@ -135,7 +165,10 @@ struct apply_entry apply_entry_take(struct reader *in)
 		return entry;
 	}
 
+	if (entry.kind == APPLY_WRITE_BASED)
+		entry.base = sized_take(in);
+
 	bool is_sound = txn_write_take(in, &entry.write) && txn_write_is_journalled(&entry.write);
-	in->failed |= !is_sound || entry.kind > APPLY_WRITE_OWED;
+	in->failed |= !is_sound || entry.kind > APPLY_WRITE_BASED;
 	return entry;
 }

@@ -56,7 +56,7 @@ struct lock_copy {
 	enum lock_answer answer;
 
 	/* LOCK_GRANTED */
-	struct record rec;    /* only its versions, expiry, fence, type, value and flags */
+	struct record rec;    /* only its versions, expiry, fence, type, value, life and flags */
 	hlc_t promised;       /* no ballot above this time is promised */
 	uint64_t lapse_ms;    /* of a hash whose fields all expire: when the last does; otherwise 0 */
 	struct version floor; /* the drop floor, if there is no record */
@@ -69,12 +69,14 @@ struct lock_copy lock_copy_take(struct reader *in);
 enum apply_kind {
 	APPLY_RELEASE = 0, /* the attempt does not write the key */
 	APPLY_WRITE = 1,
-	APPLY_WRITE_OWED = 2, /* and this replica owes the write to the others, until APPLIED */
+	APPLY_WRITE_OWED = 2,  /* and this replica owes the write to the others, until APPLIED */
+	APPLY_WRITE_BASED = 3, /* after the lock_copy of its base, without the value, which this replica may lack */
 };
 
 struct apply_entry {
 	enum apply_kind kind;
 	struct txn_write write; /* of APPLY_RELEASE, only the bucket and the key */
+	struct slice base;      /* of APPLY_WRITE_BASED, as it is encoded */
 };
 
 struct apply_entry apply_entry_take(struct reader *in);

@@ -140,7 +140,7 @@ static enum committed_result store(struct node_core *core, struct slot *slot, co
 }
 
 enum committed_result committed_store(struct node_core *core, struct slot *slot, const struct txn_write *write,
-				      bool has_lock)
+				      struct slice base, bool has_lock)
 {
 	const struct record *here = &slot->key_state.rec;
 	if (!has_started(core))
@@ -161,6 +161,14 @@ enum committed_result committed_store(struct node_core *core, struct slot *slot,
 	    core_is_dropped(core, slot->bucket))
 		return COMMITTED_HERE;
 
+	struct lock_copy told;
+	if (!txn_write_fits(write, here) && !write->is_delta && base.size > 0) {
+		struct reader in = reader_of(base);
+		told = lock_copy_take(&in);
+		if (COVER_IF(!in.failed && version_less(told.rec.org, write->version), apply_is_told_base))
+			here = &told.rec;
+	}
+
 	/* A replica of the lock's quorum seals nothing that high. */
 	if (!txn_write_fits(write, here) || version_at_most(write->stored, floors->seal))
 		return COMMITTED_NO_BASE;
@@ -175,6 +183,11 @@ enum committed_result committed_store(struct node_core *core, struct slot *slot,
 	struct record rec;
 	made.value = BUF_INIT;
 	bool is_made = txn_write_make(write, here, has_life ? &life : NULL, &made, &rec);
+	if (is_made && here == &told.rec) {
+		rec.lin_count = 0;
+		rec.lin_floor = here->ver;
+	}
+
 	enum committed_result result = is_made ? store(core, slot, &rec, has_lock) : COMMITTED_LATER;
 	buf_release(&made.value);
 	return result;

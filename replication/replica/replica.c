@@ -750,12 +750,20 @@ static bool is_placed_well(const struct node_core *core, const struct msg_replic
 	       hash_partition(key_hash(r->key), core->map->desc.partitions) == r->partition;
 }
 
-/** True if READ has met a lock whose holder may have committed, and now waits for its fate. */
+/** A write often arrives just before the APPLY that ends a lock. If it were refused, this replica would need a hint. */
+static bool minds_lock(const struct msg *m)
+{
+	if (m->opcode == OP_READ)
+		return m->replica.minds_locks && !MUTANT(lockunseen);
+	return (m->opcode == OP_ACCEPT || m->opcode == OP_COPY) && version_is_none(m->replica.holder);
+}
+
+/** True if READ, which may also be a write, has met a lock whose holder may have committed, and now waits for its fate. */
 static bool awaits_holder(struct node_core *core, node_id from, const struct msg *read, usec_t arrived_us)
 {
 	const struct msg_replica *r = &read->replica;
-	struct key_lock *lock = r->minds_locks ? lock_table_find(core, r->bucket, r->key) : NULL;
-	if (!lock || !lock->holder || MUTANT(lockunseen))
+	struct key_lock *lock = minds_lock(read) ? lock_table_find(core, r->bucket, r->key) : NULL;
+	if (!lock || !lock->holder)
 		return false;
 
 	struct parked *parked = parked_new(from, arrived_us, read);
@@ -766,9 +774,17 @@ static bool awaits_holder(struct node_core *core, node_id from, const struct msg
 	return true;
 }
 
-static void take_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us, bool absent)
+enum request_way {
+	WAY_USUAL,
+	WAY_ABSENT,  /* the disk has no record of the key */
+	WAY_RESUMED, /* it has waited for the fate of a lock's holder */
+};
+
+static void take_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us,
+			 enum request_way way)
 {
 	const struct msg_replica *r = &m->replica;
+	bool absent = way == WAY_ABSENT;
 	KV_ASSERT(opcode_is_replica(m->opcode) && !m->reply);
 	core->stats.replica_requests++;
 	if (is_expired(core, m, arrived_us)) {
@@ -785,7 +801,7 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		answer_plain(core, from, m, refusal);
 		return;
 	}
-	if (answer_dropped(core, from, m) || (m->opcode == OP_READ && awaits_holder(core, from, m, arrived_us)))
+	if (answer_dropped(core, from, m) || (way != WAY_RESUMED && awaits_holder(core, from, m, arrived_us)))
 		return;
 	struct cached *place = record_cache_find(&core->slots->cache, r->bucket, r->key);
 	struct slot *slot = place ? place->slot : NULL;
@@ -825,14 +841,13 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
-	take_request(core, from, m, arrived_us, /* absent= */ false);
+	take_request(core, from, m, arrived_us, WAY_USUAL);
 }
 
 void replica_resume(struct node_core *core, struct parked *read)
 {
 	/* A lock that was granted since belongs to an attempt that had not committed when the read began. */
-	read->msg.replica.minds_locks = false;
-	take_request(core, read->from, &read->msg, read->arrived_us, /* absent= */ false);
+	take_request(core, read->from, &read->msg, read->arrived_us, WAY_RESUMED);
 	parked_free(read);
 }
 
@@ -872,7 +887,7 @@ bool replica_peek(struct node_core *core, node_id from, const struct msg *m, str
 void replica_transfer(struct node_core *core, const struct msg *m, bool absent)
 {
 	KV_ASSERT(m->opcode == OP_PUSH && m->replica.transfer);
-	take_request(core, core->self, m, core->now.mono_us, absent);
+	take_request(core, core->self, m, core->now.mono_us, absent ? WAY_ABSENT : WAY_USUAL);
 }
 
 bool replica_raise_floor(struct node_core *core, uint16_t partition, hlc_t hlc)

@@ -629,8 +629,11 @@ struct txn_write step_key_write(const struct step_key *key)
 {
 	KV_ASSERT(step_key_is_stored(key));
 	const struct key_value *v = &key->now;
-	struct txn_write write = {
-		.bucket = key->bucket, .key = blob_slice(key->key), .version = key->lock.expiry, .tombstone = true};
+	struct txn_write write = {.bucket = key->bucket,
+				  .key = blob_slice(key->key),
+				  .version = key->lock.expiry,
+				  .tombstone = true,
+				  .fence = v->fence};
 
 	if (v->written) {
 		KV_ASSERT(!v->exists || !key->gets_no_value);
@@ -639,7 +642,6 @@ struct txn_write step_key_write(const struct step_key *key)
 		write.manner = v->manner;
 		write.type = v->type;
 		write.expires_ms = v->expires_ms;
-		write.fence = v->fence;
 		write.value = blob_slice(v->value);
 	}
 

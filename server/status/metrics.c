@@ -107,6 +107,7 @@ static const struct metric metrics[] = {
 	WRITTEN("kvd_replica_duration_seconds", METRIC_SUMMARY, "peer, op", metric_replica_duration,
 		"Time from the start of a round coordinated by this node to a replica's response; op is "
 		"read, prepare or write"),
+	COUNTER("kvd_requests_delayed_total", NUMBER(requests_delayed), "Requests that waited long for admission"),
 	PARTS("kvd_shed_total", METRIC_COUNTER, "reason", "Requests and connections rejected because of a limit",
 	      PART("reason=\"operations\"", CORE(ops_overloaded)),
 	      PART("reason=\"connections\"", NUMBER(connections_refused)),

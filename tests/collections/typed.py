@@ -139,11 +139,15 @@ def a_transaction_in_parts_keeps_the_type(c):
     equal(values_of(c.json('scan', 'w/part', '--bucket', 'typed', *STRONG)), {key + 'x': many[key] for key in many})
 
 
+def types_of_copies(c, key):
+    return [node.get('type') for node in json.loads(c.must('explain', key, '--bucket', '60', '-o', 'json'))['nodes']]
+
+
 def a_node_that_was_down_gets_the_type_and_so_does_a_backup(c):
     c.kill('n3')
     load(c, '60', ttl_ms=5_000_000)
     c.start('n3')
-    wait_for('the hints', lambda: c.must('explain', 'z', '--bucket', '60', '-o', 'json').count(b'"zset"') == 3, 60)
+    wait_for('the hints', lambda: types_of_copies(c, 'z') == ['zset'] * 3, 60)
     c.must('backup', 'create', 'typed')
     parts = [os.path.join(c.dir, f'n{i}', 'data', 'backups', 'typed') for i in (1, 2, 3)]
     with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:

@@ -22,6 +22,7 @@ WRITING = 2  # So are hints, and the writes and repairs that a key's name says.
 READING = 3  # The same, but a strong read can write back. The first reads of such keys are slow.
 
 READ, PUSH, ACCEPT, COPY, READ_MANY = 0x201, 0x202, 0x204, 0x205, 0x414
+LOCK, APPLY = 0x450, 0x451
 HINT_OPEN, MOVE_PULL, TREE_ROOTS, TREE_LEAVES, TREE_KEYS = 0x401, 0x404, 0x405, 0x406, 0x407
 HEADER = struct.Struct('<16xHHII4x')
 # A node that knows it is behind waits 100 ms for a quorum. A prompt one would make even reads of one replica fresh.
@@ -46,7 +47,7 @@ def is_lost(mode, node, opcode, frame):
         return True
     if mode == MOVING:
         return False
-    if opcode not in (PUSH, ACCEPT, COPY):
+    if opcode not in (PUSH, ACCEPT, COPY, LOCK, APPLY):
         return opcode == HINT_OPEN
     if never(node).encode() in frame:
         return True

@@ -29,6 +29,7 @@ struct acquired_key {
 	struct version ver;
 	uint64_t fence;
 	uint64_t lapse_ms;
+	uint32_t base_at, base_size; /* in `bases` */
 	uint32_t value_size;
 	bool has_intent;
 	bool lacks_value;
@@ -59,6 +60,7 @@ struct acquire {
 	enum kv_status status; /* KV_OK: nothing */
 	const char *text;
 
+	struct buf bases;
 	struct txn_window window;
 	struct renewal *renewals; /* one for each key that differs; NULL until then */
 	uint32_t renewing;
@@ -106,6 +108,7 @@ void acquire_free(struct node_core *core, struct acquire *a)
 	fanout_release(core, &a->fanout);
 	txn_window_release(core, &a->window);
 	free(a->renewals);
+	buf_release(&a->bases);
 	free(a);
 }
 
@@ -113,6 +116,12 @@ const struct key_claim *acquire_claim(const struct acquire *a, uint32_t index)
 {
 	KV_ASSERT(a->keys[index].stage == KEY_HELD);
 	return &a->keys[index].claim;
+}
+
+struct slice acquire_base(const struct acquire *a, uint32_t index)
+{
+	const struct acquired_key *key = &a->keys[index];
+	return key->base_size > 0 ? slice_of(a->bases.data + key->base_at, key->base_size) : slice_of(NULL, 0);
 }
 
 bool acquire_is_blocked(const struct node_core *core, const struct acquire *a)
@@ -495,6 +504,16 @@ static int compare(const struct acquired_key *key, const struct record *rec)
 	return rec->fence > key->fence ? 1 : -1;
 }
 
+static void keep_base(struct acquire *a, struct acquired_key *key, struct lock_copy copy)
+{
+	key->lapse_ms = copy.lapse_ms;
+	key->base_at = (uint32_t)a->bases.size;
+	copy.rec.has_value = false;
+	if (!version_is_none(copy.rec.ver))
+		lock_copy_append(&a->bases, &copy);
+	key->base_size = (uint32_t)a->bases.size - key->base_at;
+}
+
 static void take_copy(struct node_core *core, struct acquire *a, uint32_t index, uint32_t bit,
 		      const struct lock_copy *copy)
 {
@@ -511,7 +530,7 @@ static void take_copy(struct node_core *core, struct acquire *a, uint32_t index,
 	int order = compare(key, &copy->rec);
 	if (order > 0) {
 		key->claim.agreed = 0;
-		key->lapse_ms = copy->lapse_ms;
+		keep_base(a, key, *copy);
 	}
 	if (order > 0 || (order == 0 && key->lacks_value && copy->rec.has_value))
 		take_found(core, a, index, &copy->rec);
@@ -672,7 +691,8 @@ static usec_t patience_us(const struct node_core *core, const struct acquire *a)
 	const struct row row = cluster_map_row(core->map, first->claim.partition);
 	usec_t read_us = nearest_patience_us(core, &row, first->claim.asked, /* spared= */ 0);
 
-	return read_us + 2 * core->locks->round_us + LOCK_HEDGE_US + a->order->keys->key_count * LOCK_HEDGE_KEY_US;
+	return MAX(read_us, 2 * core->locks->round_us) + LOCK_HEDGE_US +
+	       a->order->keys->key_count * LOCK_HEDGE_KEY_US;
 }
 
 struct acquire *acquire_start(struct node_core *core, struct lock_order *order)

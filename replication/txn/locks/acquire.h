@@ -46,6 +46,9 @@ bool acquire_is_blocked(const struct node_core *core, const struct acquire *acqu
 /** Of the key at INDEX, once all are held. */
 const struct key_claim *acquire_claim(const struct acquire *acquire, uint32_t index);
 
+/** The same key's lock_copy, encoded without its value. Empty if there is no record. It lives as long as ACQUIRE. */
+struct slice acquire_base(const struct acquire *acquire, uint32_t index);
+
 /** Accepts NULL. */
 void acquire_free(struct node_core *core, struct acquire *acquire);
 

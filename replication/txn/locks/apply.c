@@ -151,8 +151,10 @@ static uint32_t debtors_of(const struct node_core *core, const struct key_claim 
 
 /** WRITE is encoded, and empty if the key is only to be released. */
 static void add_key(struct node_core *core, struct lock_apply *apply, const struct step_key *step, uint32_t index,
-		    const struct key_claim *claim, struct slice write)
+		    const struct acquire *acquire, struct slice write)
 {
+	const struct key_claim *claim = acquire_claim(acquire, index);
+	const struct slice base = acquire_base(acquire, index);
 	const struct row row = cluster_map_row(core->map, claim->partition);
 	uint32_t reachable = fanout_reachable(core, &row);
 	uint32_t debtors = write.size > 0 ? debtors_of(core, claim, &row, reachable) : 0;
@@ -178,7 +180,14 @@ static void add_key(struct node_core *core, struct lock_apply *apply, const stru
 		}
 
 		target->is_marked |= debtors & 1u << i;
-		buf_append_u8(&target->entries, debtors & 1u << i ? APPLY_WRITE_OWED : APPLY_WRITE);
+		if (debtors & 1u << i) {
+			buf_append_u8(&target->entries, APPLY_WRITE_OWED);
+		} else if ((claim->agreed & 1u << i) || base.size == 0) {
+			buf_append_u8(&target->entries, APPLY_WRITE);
+		} else {
+			buf_append_u8(&target->entries, APPLY_WRITE_BASED);
+			sized_append(&target->entries, base);
+		}
 		buf_append_slice(&target->entries, write);
 	}
 }
@@ -216,7 +225,7 @@ void lock_apply_start(struct node_core *core, const struct lock_order *order, co
 	for (uint32_t i = 0; i < steps->key_count; i++) {
 		const struct slice write =
 			step_key_is_stored(&steps->keys[i]) ? take_encoded(&in) : slice_of(NULL, 0);
-		add_key(core, apply, &steps->keys[i], i, acquire_claim(acquire, i), write);
+		add_key(core, apply, &steps->keys[i], i, acquire, write);
 	}
 	KV_ASSERT(in.rest.size == 0);
 

@@ -78,7 +78,7 @@ static bool store(struct node_core *core, struct key_visit *visit, struct slot *
 	const struct lock_holder *holder = lock_table_holder(core, write->bucket, write->key);
 	bool has_lock = holder && txn_name_equal(&holder->name, &job->head.holder);
 
-	enum committed_result result = committed_store(core, slot, write, has_lock);
+	enum committed_result result = committed_store(core, slot, write, key->entry.base, has_lock);
 	if (result == COMMITTED_NEEDS_VALUE)
 		return false;
 
@@ -157,6 +157,15 @@ static void job_run(struct node_core *core, struct apply_job *job, const struct 
 	end_key(core, job);
 }
 
+static bool owes_any(const struct apply_job *job)
+{
+	for (uint32_t i = 0; i < job->count; i++) {
+		if (job->keys[i].entry.kind == APPLY_WRITE_OWED)
+			return true;
+	}
+	return false;
+}
+
 void apply_serve_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct reader in = reader_of(m->request.value);
@@ -182,6 +191,11 @@ void apply_serve_asked(struct node_core *core, node_id from, const struct msg *m
 		job_new(core, &head, bytes, slice_of(value.data + value.size - in.rest.size, in.rest.size));
 	if (!job)
 		return;
+
+	/* No APPLIED would come for a debt that a look at the record has left. */
+	bool has_looked = !hold || hold->fate.stage == FATE_ENDING || ilist_is_empty(&hold->holder.locks);
+	if (has_looked && !owes_any(job))
+		debt_forgive(core, &head.holder);
 
 	job->asker = lock_asker_of(from, m);
 	job_run(core, job, hold, core->now.mono_us + m->request.deadline_ms * USEC_PER_MSEC + TXN_HELP_US);

@@ -84,17 +84,31 @@ void debt_add(struct debt *debt, const struct disk_key *key, const struct txn_wr
 	lock_key_append(&debt->writes, &(struct lock_key){.bucket = key->bucket, .key = key->key});
 }
 
-void debt_told(struct node_core *core, node_id from, const struct msg *m)
+static struct debt *find(const struct node_core *core, const struct txn_name *holder)
 {
 	const struct ilist *debts = &core->lock_table->debts;
+
+	for (struct ilink *link = ilist_first(debts); link; link = ilist_next(debts, link)) {
+		struct debt *debt = container_of(link, struct debt, age.link);
+		if (txn_name_equal(&debt->holder, holder))
+			return debt;
+	}
+	return NULL;
+}
+
+void debt_forgive(struct node_core *core, const struct txn_name *holder)
+{
+	struct debt *debt = find(core, holder);
+	if (debt)
+		debt_free(core, debt);
+}
+
+void debt_told(struct node_core *core, node_id from, const struct msg *m)
+{
 	struct reader in = reader_of(m->request.value);
 	const struct lock_head head = lock_head_take(&in);
 
-	for (struct ilink *link = ilist_first(debts); link && !in.failed; link = ilist_next(debts, link)) {
-		struct debt *debt = container_of(link, struct debt, age.link);
-		if (txn_name_equal(&debt->holder, &head.holder)) {
-			pay(core, debt, in.rest);
-			return;
-		}
-	}
+	struct debt *debt = in.failed ? NULL : find(core, &head.holder);
+	if (debt)
+		pay(core, debt, in.rest);
 }

@@ -22,6 +22,9 @@ struct debt *debt_open(struct node_core *core, const struct hold *hold, usec_t d
 
 void debt_add(struct debt *debt, const struct disk_key *key, const struct txn_write *write);
 
+/** This replica had the writes of HOLDER from its record, but its APPLY has made others owe them. */
+void debt_forgive(struct node_core *core, const struct txn_name *holder);
+
 /** APPLIED. */
 void debt_told(struct node_core *core, node_id from, const struct msg *m);
 

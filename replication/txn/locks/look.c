@@ -41,7 +41,7 @@ static void on_read_looked(struct node_core *core, struct lock_look *look, enum 
 {
 	struct read_look *r = container_of(look, struct read_look, look);
 
-	if (result == LOOK_SEEN)
+	if (result == LOOK_SEEN || r->read->msg.opcode != OP_READ)
 		replica_resume(core, TAKE_PTR(r->read));
 	else
 		answer_unknown_fate(core, r->read->from, &r->read->msg, result == LOOK_STUCK);

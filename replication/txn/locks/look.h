@@ -4,7 +4,7 @@
  *
  * For example, k is 1, and T has locked it to write 2. A READ of k waits while the replica looks up T's record (fate.h). If T has
  * not committed, it had not when the read began, so the read gets 1. If it has, the replica stores 2 first. The read waits for no lock, and
- * aborts nobody. Usually APPLY ends its wait even sooner.
+ * aborts nobody. Usually APPLY ends its wait even sooner. A ballot's copy waits in the same way before it is refused.
  *
  * A scan reads the disk, where a key that T creates has no trace yet. So it first sends LOOK, which does the same for all locks in its range,
  * and waits until the disk has those writes.

@@ -3,10 +3,13 @@
 
 #include "base/cover.h"
 #include "collection/page_key.h"
+#include "replication/model/txn_record.h"
 #include "replication/peers/peers_limits.h"
 #include "server/redis/engine/resp_claims.h"
 #include "server/redis/engine/resp_group.h"
 #include "server/redis/engine/resp_request.h"
+#include "storage/keyspace.h"
+#include "storage/store_mem.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/txn/request.h"
 
@@ -198,6 +201,25 @@ static void send_request(struct resp_request *r, const struct msg *m)
 	route(h, x, m);
 }
 
+/** A coordinator that is in doubt names the record of its attempt. This finds the last one that is decided. */
+static bool note_decision(void *arg, struct slice name, struct slice value)
+{
+	struct msg_doubt *last = arg;
+	CLEANUP(buf_release) struct buf aligned = BUF_INIT;
+	struct keyspace_key key;
+	struct record rec;
+
+	buf_append_slice(&aligned, value);
+	if (!keyspace_data_parse(name, &key) || key.bucket != TXN_BUCKET ||
+	    record_decode(buf_slice(&aligned), &rec) != KV_OK)
+		return true;
+
+	const struct txn_record record = txn_record_decode(rec.value);
+	if (txn_record_is_decided(&record) && version_less(last->attempt, record.name.attempt))
+		*last = (struct msg_doubt){.record = record.name.rid, .attempt = record.name.attempt};
+	return true;
+}
+
 static void on_answered(struct sim_guest *guest, uint64_t token, const struct msg *reply)
 {
 	struct sim_host *h = host_at(guest);
@@ -206,11 +228,10 @@ static void on_answered(struct sim_guest *guest, uint64_t token, const struct ms
 		link = ilist_next(&h->sent, link);
 	KV_ASSERT(link && reply->reply);
 	h->has_lacked_space |= reply->result.status == KV_NO_SPACE;
+	struct msg doubt = {
+		.opcode = OP_TXN, .id = 1, .reply = true, .result = {.status = KV_IN_DOUBT, .in_doubt = true}};
 	if (h->loses_commit && reply->opcode == OP_TXN && reply->result.status == KV_OK) {
-		static const struct msg doubt = {.opcode = OP_TXN,
-						 .id = 1,
-						 .reply = true,
-						 .result = {.status = KV_IN_DOUBT, .in_doubt = true}};
+		store_mem_foreach(h->node->store, STORE_DATA, note_decision, &doubt.result.local.doubt);
 		h->loses_commit = false;
 		reply = &doubt;
 	}

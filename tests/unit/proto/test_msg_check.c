@@ -125,7 +125,7 @@ static void an_answer_keeps_its_limits(void **state)
 	const struct msg *answer = &read;
 	assert_int_equal(msg_check(answer), KV_OK);
 	verdict_after(answer, m.answer.answer = (enum replica_answer)0, KV_INVALID);
-	verdict_after(answer, m.answer.answer = (enum replica_answer)10, KV_INVALID);
+	verdict_after(answer, m.answer.answer = (enum replica_answer)(ANSWER_LOCKED + 1), KV_INVALID);
 	verdict_after(answer, m.answer.carrier_count = CARRIERS_MAX + 1, KV_TOO_LARGE);
 	verdict_after(answer, m.answer.record.has_value = true, KV_INVALID); /* absent */
 	verdict_after(answer, m.answer.record.value_size = VALUE_SIZE_MAX + 1, KV_TOO_LARGE);

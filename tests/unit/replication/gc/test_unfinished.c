@@ -156,10 +156,10 @@ static void a_large_journal_is_closed(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_start_finds_every_lock_and_scans_records_only_after_damage),
-		cmocka_unit_test(seeded_bugs_of_the_journal_are_noticed),
-		cmocka_unit_test(only_the_purge_of_its_record_costs_a_transaction_a_due_row),
-		cmocka_unit_test(a_large_journal_is_closed),
+		WITH_INTENTS(a_start_finds_every_lock_and_scans_records_only_after_damage),
+		WITH_INTENTS(seeded_bugs_of_the_journal_are_noticed),
+		WITH_BOTH(only_the_purge_of_its_record_costs_a_transaction_a_due_row),
+		WITH_INTENTS(a_large_journal_is_closed),
 	};
 	return test_run("unfinished", tests);
 }

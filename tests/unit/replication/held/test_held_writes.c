@@ -262,25 +262,26 @@ static void a_retry_of_what_the_copy_had_erases_no_held_update(void **state)
 static void neither_a_read_nor_a_landing_replaces_a_lock(void **state)
 {
 	struct cluster *c = cluster_with(transactional);
-	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	keep(c, ANY, 0, OP_LOCK, FOR_REPLIES);
 	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(get("k"), put("other", "x"))));
+	pass(c, TICK_US); /* until it has asked all replicas */
 	struct msg_request r = any(c);
 	r.deadline_ms = 40;
 	assert_int_equal(call(c, REPLICA, OP_PUT, "k", "held", r), KV_OK);
 	assert_shows(c, REPLICA, "held", eventual);
 	for (node_id i = 0; i < REPLICAS; i++)
-		assert_int_not_equal(on_disk(c, i, "k").intent, INTENT_NONE);
+		assert_true(is_locked(c, i, "k"));
 	assert_ends_as(c, "held");
 }
 
 static void a_replica_that_has_missed_a_lock_waits_for_it_too(void **state)
 {
 	struct cluster *c = cluster_with(transactional);
-	drop(c, 0, REPLICA, OP_ACCEPT, FOR_REQUESTS);
-	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	drop(c, 0, REPLICA, OP_LOCK, FOR_REQUESTS);
+	keep(c, ANY, 0, OP_LOCK, FOR_REPLIES);
 	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(put("k", "locked"))));
 	ask(c, REPLICA, OP_PUT, "k", "later", any(c));
-	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	assert_true(is_locked(c, 1, "k"));
 	crash(c, 0);
 	boot(c, 0);
 	assert_ends_as(c, "later");

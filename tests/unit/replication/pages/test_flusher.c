@@ -104,10 +104,10 @@ static void ask_for_flush(struct cluster *c, node_id i)
 static void no_node_joins_a_race_for_a_large_root(void **state)
 {
 	struct cluster *c = with_plain_set();
-	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	keep(c, ANY, 0, has_intents ? OP_ACCEPT : OP_LOCK, FOR_REPLIES);
 	ask_for_flush(c, 0);
 	pass(c, 5 * TICK_US);
-	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	assert_true(is_locked(c, 1, "k"));
 	ask_for_flush(c, 1);
 	pass(c, 5 * TICK_US);
 	assert_int_equal(c->nodes[1].core->flusher->running, 0);
@@ -123,10 +123,10 @@ static void no_node_joins_a_race_for_a_large_root(void **state)
 static void a_node_takes_over_from_a_rival_that_has_died(void **state)
 {
 	struct cluster *c = with_plain_set();
-	keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	keep(c, ANY, 0, has_intents ? OP_ACCEPT : OP_LOCK, FOR_REPLIES);
 	ask_for_flush(c, 0);
 	pass(c, 5 * TICK_US);
-	assert_int_not_equal(on_disk(c, 1, "k").intent, INTENT_NONE);
+	assert_true(is_locked(c, 1, "k"));
 	ask_for_flush(c, 1);
 	crash(c, 0);
 	pass(c, 3 * TXN_ORPHAN_US + USEC_PER_SEC);
@@ -220,13 +220,13 @@ static void a_list_rests_between_flushes(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_large_value_gets_all_its_pages_at_once),
-		cmocka_unit_test(no_node_joins_a_race_for_a_large_root),
-		cmocka_unit_test(a_node_takes_over_from_a_rival_that_has_died),
-		cmocka_unit_test(a_command_that_fits_after_a_flush_is_to_be_tried_again),
-		cmocka_unit_test(a_command_beyond_a_limit_fails_its_whole_transaction),
-		cmocka_unit_test(the_value_size_still_bounds_each_item),
-		cmocka_unit_test(a_list_rests_between_flushes),
+		WITH_JOURNAL(a_large_value_gets_all_its_pages_at_once),
+		WITH_BOTH(no_node_joins_a_race_for_a_large_root),
+		WITH_BOTH(a_node_takes_over_from_a_rival_that_has_died),
+		WITH_JOURNAL(a_command_that_fits_after_a_flush_is_to_be_tried_again),
+		WITH_JOURNAL(a_command_beyond_a_limit_fails_its_whole_transaction),
+		WITH_JOURNAL(the_value_size_still_bounds_each_item),
+		WITH_JOURNAL(a_list_rests_between_flushes),
 	};
 	return test_run("flusher", tests);
 }

@@ -84,6 +84,22 @@ static void a_read_sees_a_write_that_only_the_record_has(void **state)
 	cluster_free(c);
 }
 
+static void a_read_that_overtakes_the_writes_leaves_no_hint(void **state)
+{
+	struct cluster *c = bank();
+	keep(c, 0, ANY, OP_APPLY, FOR_REQUESTS);
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, transfer(c)), KV_OK);
+	assert_reads(c, 1, "a", "9");
+	assert_reads(c, 2, "a", "9");
+
+	heal(c);
+	release_kept(c);
+	pass(c, 4 * TXN_ORPHAN_US);
+	for (node_id i = 0; i < 3; i++)
+		assert_int_equal(stats_of(c, i).hints_written, 0);
+	cluster_free(c);
+}
+
 static void an_update_builds_on_a_write_that_only_the_record_has(void **state)
 {
 	struct cluster *c = bank();
@@ -135,6 +151,24 @@ static void a_replica_that_has_missed_a_write_is_no_base(void **state)
 		assert_stored(c, (node_id)((stale + 2) % 3), "a", "49");
 		cluster_free(c);
 	}
+}
+
+static void a_replica_that_has_missed_a_write_takes_the_next(void **state)
+{
+	struct cluster *c = bank();
+	drop(c, ANY, 2, OP_PUSH, FOR_REQUESTS);
+	drop(c, ANY, 2, OP_APPLY, FOR_REQUESTS);
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, transfer(c)), KV_OK);
+	heal(c);
+	drop(c, ANY, 2, OP_PUSH, FOR_REQUESTS);
+	assert_stored(c, 2, "a", "10");
+
+	const struct version missed = on_disk(c, 0, "a").ver;
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, transfer(c)), KV_OK);
+	assert_stored(c, 2, "a", "8");
+	assert_true(version_equal(on_disk(c, 2, "a").ver, on_disk(c, 0, "a").ver));
+	assert_true(version_equal(on_disk(c, 2, "a").lin_floor, missed));
+	cluster_free(c);
 }
 
 /* Node 1 keeps its lock while the others finish. It must not then be part of a quorum that has neither the lock nor the write. */
@@ -311,6 +345,8 @@ int main(void)
 		WITH_JOURNAL(a_younger_holder_yields_without_an_abort),
 		WITH_JOURNAL(a_lock_whose_record_has_no_quorum_is_reported),
 		WITH_JOURNAL(a_hash_whose_fields_have_expired_is_absent),
+		WITH_JOURNAL(a_replica_that_has_missed_a_write_takes_the_next),
+		WITH_JOURNAL(a_read_that_overtakes_the_writes_leaves_no_hint),
 		WITH_INTENTS(an_upgrade_is_finalized_under_a_transaction),
 		cmocka_unit_test(a_journal_gives_its_open_locks_or_is_refused),
 	};
