@@ -86,6 +86,57 @@ static struct record_life life_take(struct reader *in)
 	return life;
 }
 
+enum { HISTORY_HEAD_SIZE = 16, HISTORY_ENTRY_SIZE = 40 }; /* the floor; the record itself, and each ancestor */
+
+static void entry_append(struct buf *out, const struct lineage *entry)
+{
+	version_append(out, entry->ver);
+	buf_append_le64(out, entry->rid.client);
+	buf_append_le64(out, entry->rid.seq);
+	buf_append_le64(out, entry->result);
+}
+
+static struct lineage entry_take(struct reader *in)
+{
+	struct lineage entry = {.ver = version_take(in)};
+
+	entry.rid.client = reader_le64(in);
+	entry.rid.seq = reader_le64(in);
+	entry.result = reader_le64(in);
+	return entry;
+}
+
+static void history_append(struct buf *out, const struct lock_copy *copy)
+{
+	const struct record *rec = &copy->rec;
+	if (copy->history.size > 0) {
+		sized_append(out, copy->history);
+		return;
+	}
+
+	buf_append_le32(out, HISTORY_HEAD_SIZE + (rec->lin_count + 1) * HISTORY_ENTRY_SIZE);
+	version_append(out, rec->lin_floor);
+	entry_append(out, &(struct lineage){.ver = rec->ver, .rid = rec->rid, .result = rec->result});
+	for (uint32_t i = 0; i < rec->lin_count; i++)
+		entry_append(out, &rec->lin[i]);
+}
+
+bool lock_copy_take_history(struct lock_copy *copy, struct lineage entries[LIN_MAX])
+{
+	struct reader in = reader_of(copy->history);
+	struct record *rec = &copy->rec;
+
+	rec->lin_floor = version_take(&in);
+	const struct lineage own = entry_take(&in);
+	rec->rid = own.rid;
+	rec->result = own.result;
+	rec->lin = entries;
+
+	for (rec->lin_count = 0; in.rest.size > 0 && !in.failed && rec->lin_count < LIN_MAX; rec->lin_count++)
+		entries[rec->lin_count] = entry_take(&in);
+	return !in.failed && in.rest.size == 0;
+}
+
 void lock_copy_append(struct buf *out, const struct lock_copy *copy)
 {
 	const struct record *rec = &copy->rec;
@@ -111,6 +162,7 @@ void lock_copy_append(struct buf *out, const struct lock_copy *copy)
 	buf_append_u8(out, flags_of(rec));
 	buf_append_le32(out, rec->value_size);
 	buf_append_le64(out, rec->value_hash);
+	history_append(out, copy);
 	if (rec->life.born != 0)
 		life_append(out, &rec->life);
 	if (rec->has_value)
@@ -146,6 +198,7 @@ struct lock_copy lock_copy_take(struct reader *in)
 	rec->has_value = flags & COPY_HAS_VALUE;
 	rec->value_size = reader_le32(in);
 	rec->value_hash = reader_le64(in);
+	copy.history = sized_take(in);
 	if (flags & COPY_HAS_LIFE)
 		rec->life = life_take(in);
 	if (rec->has_value)

@@ -56,14 +56,18 @@ struct lock_copy {
 	enum lock_answer answer;
 
 	/* LOCK_GRANTED */
-	struct record rec;    /* only its versions, expiry, fence, type, value, life and flags */
+	struct record rec;    /* all of it; but what is taken has its lineage in `history` */
 	hlc_t promised;       /* no ballot above this time is promised */
+	struct slice history; /* encoded; see lock_copy_take_history */
 	uint64_t lapse_ms;    /* of a hash whose fields all expire: when the last does; otherwise 0 */
 	struct version floor; /* the drop floor, if there is no record */
 };
 
 void lock_copy_append(struct buf *out, const struct lock_copy *copy);
 struct lock_copy lock_copy_take(struct reader *in);
+
+/** Gives the record of COPY, which was taken, its request ID, result and lineage. That lies in ENTRIES. False if they are malformed. */
+MUST_USE bool lock_copy_take_history(struct lock_copy *copy, struct lineage entries[LIN_MAX]);
 
 /** Numbers never change. */
 enum apply_kind {

@@ -98,10 +98,8 @@ static bool carries_life(struct node_core *core, const struct slot *slot, const 
 	if (here->life.born == 0 && !core_merges(core, slot->bucket))
 		return false;
 
+	/* Nothing of it lapses here: the drop floors differ, and the copies of one version must not. */
 	*ret = life_of(here);
-	if (ret->deleted != 0 || ret->marks.size > 0)
-		life_lapse(ret, slots_floors(core->slots, slot->partition)->drop.hlc,
-			   actions_alloc(core->out, MAX(ret->marks.size, (size_t)1)));
 	return true;
 }
 
@@ -139,6 +137,19 @@ static enum committed_result store(struct node_core *core, struct slot *slot, co
 	return COMMITTED_HERE;
 }
 
+/** False unless BASE has all that is needed to make the same record of WRITE as the other replicas. */
+static bool take_base(const struct txn_write *write, struct slice base, struct lock_copy *ret,
+		      struct lineage entries[LIN_MAX])
+{
+	if (write->is_delta || base.size == 0)
+		return false;
+
+	struct reader in = reader_of(base);
+	*ret = lock_copy_take(&in);
+	return !in.failed && ret->lapse_ms == 0 && version_less(ret->rec.org, write->version) &&
+	       lock_copy_take_history(ret, entries);
+}
+
 enum committed_result committed_store(struct node_core *core, struct slot *slot, const struct txn_write *write,
 				      struct slice base, bool has_lock)
 {
@@ -162,12 +173,10 @@ enum committed_result committed_store(struct node_core *core, struct slot *slot,
 		return COMMITTED_HERE;
 
 	struct lock_copy told;
-	if (!txn_write_fits(write, here) && !write->is_delta && base.size > 0) {
-		struct reader in = reader_of(base);
-		told = lock_copy_take(&in);
-		if (COVER_IF(!in.failed && version_less(told.rec.org, write->version), apply_is_told_base))
-			here = &told.rec;
-	}
+	struct lineage told_lineage[LIN_MAX];
+	if (!txn_write_fits(write, here) &&
+	    COVER_IF(take_base(write, base, &told, told_lineage), apply_is_told_base))
+		here = &told.rec;
 
 	/* A replica of the lock's quorum seals nothing that high. */
 	if (!txn_write_fits(write, here) || version_at_most(write->stored, floors->seal))
@@ -183,11 +192,6 @@ enum committed_result committed_store(struct node_core *core, struct slot *slot,
 	struct record rec;
 	made.value = BUF_INIT;
 	bool is_made = txn_write_make(write, here, has_life ? &life : NULL, &made, &rec);
-	if (is_made && here == &told.rec) {
-		rec.lin_count = 0;
-		rec.lin_floor = here->ver;
-	}
-
 	enum committed_result result = is_made ? store(core, slot, &rec, has_lock) : COMMITTED_LATER;
 	buf_release(&made.value);
 	return result;

@@ -38,7 +38,7 @@ enum committed_result {
  * Stores WRITE, which has committed. With HAS_LOCK, its lock is here, and a nearly full disk uses its reserve to end that.
  *
  * BASE is empty, or the lock_copy under the lock. It stands in if this replica has missed that record, or else it would miss all later
- * writes of a busy key too. The new copy then has no lineage. A delta needs the real record.
+ * writes of a busy key too. A delta needs the real record.
  */
 enum committed_result committed_store(struct node_core *core, struct slot *slot, const struct txn_write *write,
 				      struct slice base, bool has_lock);

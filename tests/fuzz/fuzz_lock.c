@@ -16,7 +16,9 @@ static void check_lock(void *owner, const struct lock_row *lock) { check_key(loc
 static void take_one(unsigned form, struct reader *in)
 {
 	if (form == FORM_REPLY) {
-		const struct lock_copy copy = lock_copy_take(in);
+		struct lock_copy copy = lock_copy_take(in);
+		struct lineage entries[LIN_MAX];
+		KV_ASSERT(!lock_copy_take_history(&copy, entries) || copy.rec.lin_count <= LIN_MAX);
 		KV_ASSERT(in->failed || !copy.rec.has_value || copy.rec.value.size == copy.rec.value_size);
 		return;
 	}

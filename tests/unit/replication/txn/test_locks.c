@@ -167,7 +167,9 @@ static void a_replica_that_has_missed_a_write_takes_the_next(void **state)
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, transfer(c)), KV_OK);
 	assert_stored(c, 2, "a", "8");
 	assert_true(version_equal(on_disk(c, 2, "a").ver, on_disk(c, 0, "a").ver));
-	assert_true(version_equal(on_disk(c, 2, "a").lin_floor, missed));
+	const struct record copy = on_disk(c, 2, "a");
+	assert_true(record_has_ancestor(&copy, missed));
+	assert_int_equal(copy.lin_count, on_disk(c, 0, "a").lin_count);
 	cluster_free(c);
 }
 
