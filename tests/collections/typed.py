@@ -140,7 +140,8 @@ def a_transaction_in_parts_keeps_the_type(c):
 
 
 def types_of_copies(c, key):
-    return [node.get('type') for node in json.loads(c.must('explain', key, '--bucket', '60', '-o', 'json'))['nodes']]
+    explained = json.loads(c.must('explain', key, '--bucket', '60', '-o', 'json'))
+    return [node.get('type') for node in explained['nodes']]
 
 
 def a_node_that_was_down_gets_the_type_and_so_does_a_backup(c):
