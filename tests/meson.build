@@ -82,7 +82,7 @@ if get_option('mutants')
     'acceptor': 'pushstrong,prepver,wbsuper',
     'batch_read': 'batchone,batchonce,batchskip,batchweak,batchlocked,batchdirty,batchexpired,batchcold,batchgap,batchunconfirmed',
     'large_values': 'lockdeclined',
-    'locks': 'lockvolatile,lockyields,lockunequal,lockunseen,lockunscanned,lockforgotten',
+    'locks': 'lockvolatile,lockyields,lockunseen,lockunscanned,recordearly',
     'prepare': 'nohedge',
     'core_steps': 'readahead',
     'core_strong': 'noprom,nover,super,nohist,nolin,casfail,failshort,yblind,yfail,deadmixed',

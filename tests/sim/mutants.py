@@ -26,6 +26,7 @@ LAST_SEEDS = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 
 SLOW = {
     'failshort', 'prepver', 'linack', 'deadprom', 'crashprom', 'yfail', 'readahead', 'lincount', 'gcnoseal', 'gcnosync',
     'noepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow', 'norescue',
+    'lockunequal', 'lockforgotten', 'lockmoved', 'locksealed', 'lockunowed', 'recordlate', 'recorddoubt',
 }
 # What only a cluster that changes can show: hunted with --membership.
 MEMBERSHIP = {
@@ -34,7 +35,7 @@ MEMBERSHIP = {
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'shrinkblind', 'shrinknofloor', 'treehalf', 'treetwice', 'treeunready',
     'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind', 'confirmsome',
-    'dropserve', 'dropstores', 'dropkeeps', 'weakwrites',
+    'dropserve', 'dropstores', 'dropkeeps', 'weakwrites', 'lockmoved', 'locksealed',
 }
 # What needs writes that wait for each other: hunted with --hot.
 HOT = {'combineblind', 'combinenolin', 'combinesame', 'combineearly', 'combineforget', 'combinefound',
@@ -54,10 +55,12 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck',
        'lockoldest', 'locktrim', 'lockshards', 'locklost', 'lockdamaged',
-       'batchone', 'batchlocked', 'lockskipped'}
+       'batchone', 'batchlocked', 'lockskipped',
+       'locklow', 'lockunequal', 'lockforgotten', 'lockmoved', 'locksealed', 'lockunowed'}
 
 # What only connections of the Redis port show: hunted with --port.
-PORT = {'portorder', 'portscript', 'portback', 'portlost', 'portwake', 'oldlock', 'memorylead', 'memoryleak'}
+PORT = {'portorder', 'portscript', 'portback', 'portlost', 'portwake', 'oldlock', 'memorylead', 'memoryleak',
+        'recordlate', 'recorddoubt'}
 
 # What only large collections show: hunted with --pages.
 PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}
@@ -90,6 +93,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
              'batchonce', 'batchskip', 'batchweak', 'batchdirty', 'batchexpired',  # test_batch_read.c
              'batchcold', 'batchgap', 'batchunconfirmed',  # test_batch_read.c
+             'lockvolatile', 'lockyields', 'lockunseen', 'lockunscanned', 'recordearly',  # test_locks.c
+             'lockunsaved',  # test_sim_backup.c
              'lockdeclined',  # test_large_values.c
              'listblind', 'listmark', 'listguess',  # port/test_sim_deletions.c
              'oldballot',  # test_origins.c
