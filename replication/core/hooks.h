@@ -48,7 +48,7 @@ struct core_hooks {
 	void (*lock_found)(struct node_core *core, const struct lock_row *lock);
 	/** LOCK has refused a ballot of the node FROM. True if it is stuck. */
 	bool (*lock_refused)(struct node_core *core, struct key_lock *lock, node_id from);
-	/** Takes over READ, which minds LOCK, and gives it to replica_resume in a later call. */
+	/** Takes over READ, a read or a ballot's copy that has met LOCK, and gives it to replica_resume in a later call. */
 	void (*lock_met)(struct node_core *core, struct key_lock *lock, struct parked *read);
 	/** Takes over the strong write OP, and returns true, if its key is known to be locked, or to need a flush first. */
 	bool (*held)(struct node_core *core, struct op *op);

@@ -2,7 +2,8 @@
 /**
  * Locks the keys of one attempt (locks.h), and finds what they hold.
  *
- * Each key is asked for at its nearest quorum, and its value at one replica. The other replicas are asked when one of those refuses or is
+ * Each key is asked for at its nearest quorum, or at all replicas if it is contended, and its value at one replica.
+ * The other replicas are asked when one of those refuses or is
  * late. A key is *held* once a quorum has granted it on equal, strong copies, none of which has an intent.
  *
  * Copies differ if a replica has missed a write, or a ballot was under way. The replicas that are behind are asked once more, since their
