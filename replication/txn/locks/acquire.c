@@ -398,10 +398,10 @@ static void plan(struct node_core *core, struct acquire *a, uint32_t index, bool
 	if (agrees && !key->has_intent) {
 		ask_for_value(core, a, index, &row, usable, prompt & reachable);
 	} else if (row_majority(&row, key->granted)) {
-		uint32_t behind = key->has_intent ? 0 : key->granted & ~key->claim.agreed & usable;
-		ask(core, a, index, &row, behind & ~key->repeated & ~key->pending, /* givers= */ 0);
-		key->repeated |= behind;
-		set_stage(a, key, behind & key->pending & prompt ? KEY_ASKING : KEY_DIFFERS);
+		uint32_t others = key->has_intent ? 0 : usable & ~key->claim.agreed;
+		ask(core, a, index, &row, others & ~key->repeated & ~key->pending, /* givers= */ 0);
+		key->repeated |= others & key->granted;
+		set_stage(a, key, others & key->pending & prompt ? KEY_ASKING : KEY_DIFFERS);
 	} else if (!row_majority(&row, usable | key->granted)) {
 		note_shortage(a, key, &row, reachable);
 	} else if (key->claim.asked == 0) {
