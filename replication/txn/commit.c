@@ -63,6 +63,7 @@ struct txn_commit {
 };
 
 static void begin_attempt(struct node_core *core, struct txn_commit *c);
+static timer_fn on_member_deadline;
 
 /* ---- the end ---- */
 
@@ -71,7 +72,7 @@ static struct txn *first_member(const struct txn_commit *c) { return lock_order_
 /** True if its record is that of its one transaction. Any other has the responses by the request IDs of the members. */
 static bool has_named_record(const struct txn_commit *c)
 {
-	return !c->order.is_group && txn_has_own_record(first_member(c));
+	return !c->order.is_group && first_member(c) && txn_has_own_record(first_member(c));
 }
 
 static struct txn *next_member(const struct txn_commit *c, const struct txn *txn)
@@ -292,6 +293,8 @@ static void restart(struct node_core *core, struct txn_commit *c)
 	COVER(txn_aborted);
 	core->stats.txn_restarts++;
 	cancel_calls(core, c);
+	if (!c->order.is_group && first_member(c))
+		timer_cancel(core, &first_member(c)->deadline);
 	c->order.dead = version_max(c->order.dead, c->order.name.attempt);
 	begin_attempt(core, c);
 }
@@ -332,10 +335,16 @@ static void propose(struct node_core *core, struct txn_commit *c)
 		record.parts = c->order.parts;
 	}
 
-	if (store(core, &c->record, &record, c->order.deadline_us, on_decided))
-		c->stage = COMMIT_PROPOSED;
-	else
+	/* Otherwise every replica with a lock would ask the record, just when the nodes are too busy to keep a deadline. */
+	usec_t overtime_us = c->acquire ? TXN_HELP_US : 0;
+	if (!store(core, &c->record, &record, c->order.deadline_us + overtime_us, on_decided)) {
 		fail(core, c, KV_TOO_LARGE, slice_str(record_too_large_text));
+		return;
+	}
+
+	c->stage = COMMIT_PROPOSED;
+	if (c->acquire && !c->order.is_group)
+		timer_set(core, &first_member(c)->deadline, c->order.deadline_us, on_member_deadline);
 }
 
 static void on_part_linked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
@@ -540,10 +549,19 @@ static void on_member_deadline(struct node_core *core, struct core_timer *timer)
 {
 	struct txn *txn = container_of(timer, struct txn, deadline);
 	struct txn_commit *c = txn->commit;
+	leave(core, c, txn);
+
+	if (COVER_IF(!c->order.is_group, txn_outlives_client)) {
+		KV_ASSERT(c->stage == COMMIT_PROPOSED);
+		c->shared = txn->steps;
+		c->order.keys = &c->shared;
+		txn->steps = (struct steps){0};
+	}
+
 	if (c->stage == COMMIT_PROPOSED)
-		give_up_in_doubt(core, c, leave(core, c, txn), KV_DEADLINE, slice_str(TXN_LATE_TEXT));
+		give_up_in_doubt(core, c, txn, KV_DEADLINE, slice_str(TXN_LATE_TEXT));
 	else
-		txn_give_up(core, leave(core, c, txn), KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
+		txn_give_up(core, txn, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
 	advance(core, c);
 }
 

@@ -19,6 +19,8 @@
  *     elsewhere finds the group. A member whose link fails, or whose deadline passes, leaves before the steps run.
  *   - A large transaction links its parts (parts.h) once their writes are known. That takes one more round.
  *
+ * A proposal goes on for a while after its clients were told of their doubt, so that its locks end in the usual way.
+ *
  * A commit frees itself, and answers or passes on every transaction that it was given. If a group cannot lock, each member tries alone,
  * so that nobody fails for the keys of another.
  */
