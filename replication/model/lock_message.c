@@ -2,7 +2,16 @@
 #include "replication/model/lock_message.h"
 #include "replication/model/life.h"
 
-enum { COPY_TOMBSTONE = 1, COPY_WEAK = 2, COPY_INTENT = 4, COPY_HAS_VALUE = 8, COPY_HAS_LIFE = 64 };
+enum {
+	COPY_TOMBSTONE = 1,
+	COPY_WEAK = 2,
+	COPY_INTENT = 4,
+	COPY_HAS_VALUE = 8,
+	COPY_HAS_LIFE = 16,
+	COPY_HAS_HISTORY = 32,
+	COPY_HAS_LIMITS = 64 /* an expiry or a fence */
+};
+enum { WANTS_VALUE = 1, WANTS_HISTORY = 2 };
 
 void lock_head_append(struct buf *out, const struct lock_head *head)
 {
@@ -30,7 +39,7 @@ void lock_key_append(struct buf *out, const struct lock_key *key)
 	KV_ASSERT(key->key.size > 0 && key->key.size <= KEY_SIZE_MAX);
 
 	buf_append_le32(out, key->bucket);
-	buf_append_u8(out, key->wants_value);
+	buf_append_u8(out, (key->wants_value ? WANTS_VALUE : 0) | (key->wants_history ? WANTS_HISTORY : 0));
 	buf_append_le16(out, (uint16_t)key->key.size);
 	buf_append_slice(out, key->key);
 }
@@ -39,7 +48,10 @@ struct lock_key lock_key_take(struct reader *in)
 {
 	struct lock_key key = {.bucket = reader_le32(in)};
 
-	key.wants_value = reader_u8(in) != 0;
+	uint8_t wants = reader_u8(in);
+	key.wants_value = wants & WANTS_VALUE;
+	key.wants_history = wants & WANTS_HISTORY;
+
 	size_t size = reader_le16(in);
 	const uint8_t *data = reader_take(in, size);
 	in->failed |= size == 0 || size > KEY_SIZE_MAX;
@@ -48,8 +60,9 @@ struct lock_key lock_key_take(struct reader *in)
 	return key;
 }
 
-static uint8_t flags_of(const struct record *rec)
+static uint8_t flags_of(const struct lock_copy *copy)
 {
+	const struct record *rec = &copy->rec;
 	unsigned flags = 0;
 
 	if (rec->tombstone)
@@ -60,8 +73,12 @@ static uint8_t flags_of(const struct record *rec)
 		flags |= COPY_INTENT;
 	if (rec->has_value)
 		flags |= COPY_HAS_VALUE;
-	if (rec->life.born != 0)
+	if (copy->has_history)
+		flags |= COPY_HAS_HISTORY;
+	if (copy->has_history && rec->life.born != 0)
 		flags |= COPY_HAS_LIFE;
+	if (rec->expires_ms != 0 || copy->lapse_ms != 0 || rec->fence != 0)
+		flags |= COPY_HAS_LIMITS;
 	return (uint8_t)flags;
 }
 
@@ -155,15 +172,21 @@ void lock_copy_append(struct buf *out, const struct lock_copy *copy)
 	}
 
 	version_append(out, rec->org);
-	buf_append_le64(out, rec->expires_ms);
-	buf_append_le64(out, copy->lapse_ms);
-	buf_append_le64(out, rec->fence);
 	buf_append_u8(out, (uint8_t)rec->type);
-	buf_append_u8(out, flags_of(rec));
 	buf_append_le32(out, rec->value_size);
-	buf_append_le64(out, rec->value_hash);
-	history_append(out, copy);
-	if (rec->life.born != 0)
+
+	uint8_t flags = flags_of(copy);
+	buf_append_u8(out, flags);
+	if (flags & COPY_HAS_LIMITS) {
+		buf_append_le64(out, rec->expires_ms);
+		buf_append_le64(out, copy->lapse_ms);
+		buf_append_le64(out, rec->fence);
+	}
+	if (flags & COPY_HAS_HISTORY) {
+		buf_append_le64(out, rec->value_hash);
+		history_append(out, copy);
+	}
+	if (flags & COPY_HAS_LIFE)
 		life_append(out, &rec->life);
 	if (rec->has_value)
 		buf_append_slice(out, rec->value);
@@ -187,18 +210,25 @@ struct lock_copy lock_copy_take(struct reader *in)
 	}
 
 	rec->org = version_take(in);
-	rec->expires_ms = reader_le64(in);
-	copy.lapse_ms = reader_le64(in);
-	rec->fence = reader_le64(in);
 	rec->type = reader_u8(in);
+	rec->value_size = reader_le32(in);
+
 	uint8_t flags = reader_u8(in);
 	rec->tombstone = flags & COPY_TOMBSTONE;
 	rec->weak = flags & COPY_WEAK;
 	rec->intent = flags & COPY_INTENT ? INTENT_ON_VALUE : INTENT_NONE;
 	rec->has_value = flags & COPY_HAS_VALUE;
-	rec->value_size = reader_le32(in);
-	rec->value_hash = reader_le64(in);
-	copy.history = sized_take(in);
+	copy.has_history = flags & COPY_HAS_HISTORY;
+
+	if (flags & COPY_HAS_LIMITS) {
+		rec->expires_ms = reader_le64(in);
+		copy.lapse_ms = reader_le64(in);
+		rec->fence = reader_le64(in);
+	}
+	if (copy.has_history) {
+		rec->value_hash = reader_le64(in);
+		copy.history = sized_take(in);
+	}
 	if (flags & COPY_HAS_LIFE)
 		rec->life = life_take(in);
 	if (rec->has_value)

@@ -37,6 +37,7 @@ struct lock_key {
 	uint32_t bucket;
 	struct slice key;
 	bool wants_value;
+	bool wants_history;
 };
 
 void lock_key_append(struct buf *out, const struct lock_key *key);
@@ -58,6 +59,7 @@ struct lock_copy {
 	/* LOCK_GRANTED */
 	struct record rec;    /* all of it; but what is taken has its lineage in `history` */
 	hlc_t promised;       /* no ballot above this time is promised */
+	bool has_history;     /* and with it the hash of the value and the life */
 	struct slice history; /* encoded; see lock_copy_take_history */
 	uint64_t lapse_ms;    /* of a hash whose fields all expire: when the last does; otherwise 0 */
 	struct version floor; /* the drop floor, if there is no record */

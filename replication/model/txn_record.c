@@ -102,7 +102,13 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 enum { WRITE_MANNER_SHIFT = 1, WRITE_TYPE_SHIFT = 4, WRITE_DELTA = 0x80 };
 
 /** In the size of the key. A journalled write has its base after its version, and then `stored` if that differs. */
-enum { KEY_JOURNALLED = 1u << 16, KEY_FIRST = 1u << 17, KEY_STORED_APART = 1u << 18, KEY_FLAGS = 7u << 16 };
+enum {
+	KEY_JOURNALLED = 1u << 16,
+	KEY_FIRST = 1u << 17,
+	KEY_STORED_APART = 1u << 18,
+	KEY_KEEPS_LIFE = 1u << 19,
+	KEY_FLAGS = 15u << 16
+};
 
 static uint32_t key_flags_of(const struct txn_write *write)
 {
@@ -112,6 +118,8 @@ static uint32_t key_flags_of(const struct txn_write *write)
 	uint32_t flags = KEY_JOURNALLED;
 	if (write->is_first)
 		flags |= KEY_FIRST;
+	if (write->keeps_life)
+		flags |= KEY_KEEPS_LIFE;
 	if (!version_equal(write->stored, write->version))
 		flags |= KEY_STORED_APART;
 	return flags;
@@ -144,6 +152,7 @@ bool txn_write_take(struct reader *in, struct txn_write *ret)
 	ret->version = version_take(in);
 	ret->base = ret->stored = VERSION_NONE;
 	ret->is_first = flags & KEY_FIRST;
+	ret->keeps_life = flags & KEY_KEEPS_LIFE;
 	if (flags & KEY_JOURNALLED) {
 		ret->base = version_take(in);
 		ret->stored = flags & KEY_STORED_APART ? version_take(in) : ret->version;

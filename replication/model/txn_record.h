@@ -67,6 +67,7 @@ struct txn_write {
 	struct version stored; /* the version of that record; none: the lock is an intent */
 	struct version base;   /* the version of the record under the lock; if that is absent, the drop floor */
 	bool is_first;         /* that record is absent */
+	bool keeps_life; /* the bucket merges held writes, as the coordinator knows it, so the record notes its life (life.h) */
 };
 
 static inline bool txn_write_is_journalled(const struct txn_write *write)

@@ -91,18 +91,6 @@ struct lock_copy committed_copy(struct node_core *core, const struct slot *slot,
 	return copy;
 }
 
-/** Sets *RET to the life that the record after HERE begins with. False if held writes will never need it. */
-static bool carries_life(struct node_core *core, const struct slot *slot, const struct record *here,
-			 struct record_life *ret)
-{
-	if (here->life.born == 0 && !core_merges(core, slot->bucket))
-		return false;
-
-	/* Nothing of it lapses here: the drop floors differ, and the copies of one version must not. */
-	*ret = life_of(here);
-	return true;
-}
-
 /** No scan can miss a committed deletion, so its key need not stay in the index until a quorum has it. */
 static void unlist(struct node_core *core, const struct slot *slot)
 {
@@ -185,8 +173,10 @@ enum committed_result committed_store(struct node_core *core, struct slot *slot,
 	if (write->is_delta && slot->state == SLOT_HEAD)
 		return COMMITTED_NEEDS_VALUE;
 
-	struct record_life life;
-	bool has_life = carries_life(core, slot, write->is_first ? &(struct record){0} : here, &life);
+	/* Nothing of it lapses here: the drop floors differ, and the copies of one version must not. */
+	const struct record *before = write->is_first ? &(struct record){0} : here;
+	const struct record_life life = life_of(before);
+	bool has_life = write->keeps_life || before->life.born != 0;
 
 	struct txn_made made;
 	struct record rec;

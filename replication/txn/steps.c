@@ -649,6 +649,7 @@ struct txn_write step_key_write(const struct step_key *key)
 		write.stored = version_max(key->lock.ballot, write.version);
 		write.base = key->lock.base;
 		write.is_first = key->lock.is_first;
+		write.keeps_life = key->lock.keeps_life;
 	}
 	return write;
 }

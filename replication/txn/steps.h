@@ -32,7 +32,7 @@ uint8_t key_value_manner(const struct key_value *v, unsigned next);
 struct step_lock {
 	struct version ballot; /* the write's record has at least this version */
 	struct version base;   /* as in struct txn_write */
-	bool is_first;
+	bool is_first, keeps_life;
 	struct version
 		expiry; /* the origin of the tombstone that an expired value gets unless the key is written; or none */
 };

@@ -63,7 +63,7 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 
 	buf_append_u8(out, (uint8_t)index);
 	if (index == FORM_REPLY) {
-		lock_copy_append(out, &(struct lock_copy){.rec = rec});
+		lock_copy_append(out, &(struct lock_copy){.rec = rec, .has_history = true});
 	} else if (index == FORM_APPLY) {
 		lock_head_append(out, &head);
 		buf_append_u8(out, APPLY_WRITE);

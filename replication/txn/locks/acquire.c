@@ -170,8 +170,10 @@ static void hold_keys(struct node_core *core, struct acquire *a)
 	for (uint32_t i = 0; i < order->keys->key_count; i++) {
 		const struct acquired_key *found = &a->keys[i];
 		struct step_key *key = &order->keys->keys[i];
-		key->lock = (struct step_lock){
-			.ballot = next, .base = found->ver, .is_first = version_is_none(found->ver)};
+		key->lock = (struct step_lock){.ballot = next,
+					       .base = found->ver,
+					       .is_first = version_is_none(found->ver),
+					       .keeps_life = core_merges(core, key->bucket)};
 		if (key->lock.is_first)
 			key->lock.base = found->floor;
 
@@ -261,7 +263,7 @@ static void set_stage(struct acquire *a, struct acquired_key *key, enum key_stag
 	key->stage = stage;
 }
 
-/** Asks the replicas in BITS for the key at INDEX, and those in GIVERS for its value too. */
+/** Asks the replicas in BITS for the key at INDEX, and those in GIVERS for its value too. One history is enough, unless copies differ. */
 static void ask(struct node_core *core, struct acquire *a, uint32_t index, const struct row *row, uint32_t bits,
 		uint32_t givers)
 {
@@ -276,7 +278,8 @@ static void ask(struct node_core *core, struct acquire *a, uint32_t index, const
 			fanout_add(core, &a->fanout, index, step->part, key->claim.partition, row, i);
 		const struct lock_key entry = {.bucket = step->bucket,
 					       .key = blob_slice(step->key),
-					       .wants_value = step->wants_value && (givers & 1u << i)};
+					       .wants_value = step->wants_value && (givers & 1u << i),
+					       .wants_history = (givers & 1u << i) || key->granted != 0};
 		lock_key_append(&target->entries, &entry);
 	}
 
@@ -506,10 +509,9 @@ static int compare(const struct acquired_key *key, const struct record *rec)
 
 static void keep_base(struct acquire *a, struct acquired_key *key, struct lock_copy copy)
 {
-	key->lapse_ms = copy.lapse_ms;
 	key->base_at = (uint32_t)a->bases.size;
 	copy.rec.has_value = false;
-	if (!version_is_none(copy.rec.ver))
+	if (copy.has_history)
 		lock_copy_append(&a->bases, &copy);
 	key->base_size = (uint32_t)a->bases.size - key->base_at;
 }
@@ -530,8 +532,10 @@ static void take_copy(struct node_core *core, struct acquire *a, uint32_t index,
 	int order = compare(key, &copy->rec);
 	if (order > 0) {
 		key->claim.agreed = 0;
-		keep_base(a, key, *copy);
+		key->lapse_ms = copy->lapse_ms;
 	}
+	if (order > 0 || (order == 0 && copy->has_history))
+		keep_base(a, key, *copy);
 	if (order > 0 || (order == 0 && key->lacks_value && copy->rec.has_value))
 		take_found(core, a, index, &copy->rec);
 	if (order >= 0 && !copy->rec.weak)

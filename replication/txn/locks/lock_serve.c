@@ -14,6 +14,7 @@ struct request_key {
 	struct lock_wish wish;
 	struct key_visit visit;
 	enum lock_answer answer; /* so far */
+	bool wants_history;
 };
 
 struct lock_request {
@@ -124,6 +125,7 @@ static bool read_copy(struct node_core *core, struct key_visit *visit, struct sl
 	if (copy.answer == LOCK_GRANTED) {
 		copy = committed_copy(core, slot, request->head.value_max);
 		copy.rec.has_value &= visit->wants_value;
+		copy.has_history = key->wants_history;
 		request->token = MAX(request->token, slot->write_token);
 	}
 
@@ -271,6 +273,7 @@ void lock_serve_asked(struct node_core *core, node_id from, const struct msg *m)
 	for (uint32_t i = 0; i < count; i++) {
 		request->keys[i] =
 			(struct request_key){.request = request,
+					     .wants_history = keys[i].wants_history,
 					     .visit = {.key = locks_key_of(core, keys[i].bucket, keys[i].key),
 						       .wants_value = keys[i].wants_value}};
 	}
