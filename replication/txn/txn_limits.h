@@ -61,7 +61,7 @@
 #define LOCK_LATE_COPIES_MAX 16u  /* keys that a core reads from their quorums at a time, to end their locks */
 #define LOCK_ENDED_KEPT      256u /* attempts that a core remembers as over, in case a LOCK of theirs is late */
 #define LOCK_JOURNAL_SIZE    (1u << 20)   /* at which a journal is closed */
-#define LOCK_JOURNAL_OPEN_US USEC_PER_SEC /* or once a lock has been in it for so long */
+#define LOCK_JOURNAL_OPEN_US USEC_PER_SEC /* after which a lock gets a row */
 
 /* Batch reads (replication/txn/batch_read.h). Beyond these, each key is read by itself. */
 #define BATCH_READ_SOURCES_MAX  64u

@@ -87,7 +87,8 @@ void lock_journal_forget(struct hold *hold)
 		ilist_remove(&hold->journal_link);
 }
 
-static void give_rows(struct node_core *core, const struct hold *hold)
+/** The locks of HOLD, which is open, no longer depend on the journal afterwards. */
+static void give_rows(struct node_core *core, struct hold *hold)
 {
 	CLEANUP(buf_release) struct buf puts = BUF_INIT;
 
@@ -102,6 +103,7 @@ static void give_rows(struct node_core *core, const struct hold *hold)
 
 	if (COVER_IF(puts.size > 0, lock_gets_row))
 		core_write(core, (const void *)puts.data, (uint32_t)(puts.size / sizeof(struct disk_put)));
+	ilist_remove(&hold->journal_link);
 }
 
 /** A crash keeps a prefix of these writes, and each prefix keeps the invariant. */
@@ -111,10 +113,8 @@ static void close_journal(struct node_core *core, struct lock_journal *journal)
 	const struct disk_key first = lock_journal_key(core->out, (struct lock_place){id, 0});
 	const struct disk_key mark = lock_journal_key(core->out, (struct lock_place){id, LOCK_JOURNAL_CLOSED});
 
-	for (struct hold *hold; (hold = oldest_open(journal));) {
+	for (struct hold *hold; (hold = oldest_open(journal));)
 		give_rows(core, hold);
-		ilist_remove(&hold->journal_link);
-	}
 
 	/* A crash may leave any part of the rows that are being removed. */
 	core_write(core, &(struct disk_put){.key = mark, .value = slice_str("closed")}, 1);
@@ -132,12 +132,7 @@ static bool is_due(struct node_core *core, const struct lock_journal *journal)
 		return true;
 
 	/* It keeps the name of a deleted key no longer than the tombstone does. */
-	if (core->now.mono_us >= journal->began_us + core->config.gc_grace_ms * USEC_PER_MSEC)
-		return true;
-
-	/* A start would restore all locks since that one. */
-	const struct hold *oldest = oldest_open(journal);
-	return oldest && core->now.mono_us >= oldest->first_entry_us + LOCK_JOURNAL_OPEN_US;
+	return core->now.mono_us >= journal->began_us + core->config.gc_grace_ms * USEC_PER_MSEC;
 }
 
 void lock_journal_tick(struct node_core *core)
@@ -150,6 +145,11 @@ void lock_journal_tick(struct node_core *core)
 		close_journal(core, journal);
 		return;
 	}
+
+	/* A start would restore all locks since one that stays. Closing the journal would cost several syncs in a row. */
+	for (struct hold *hold;
+	     (hold = oldest_open(journal)) && core->now.mono_us >= hold->first_entry_us + LOCK_JOURNAL_OPEN_US;)
+		give_rows(core, hold);
 
 	/* A lock that returns after a restart would need the quorum of its record to end again. */
 	if (journal->has_open_entries && oldest_entry(journal) > journal->oldest_told) {

@@ -6,8 +6,8 @@
  *
  * So all locks of one request make one entry, and a group commit makes one row of its entries. The end of a lock writes nothing. Each entry
  * names the oldest one that still has a lock, and a start restores the locks from that one on. Some of those have ended, which does no
- * harm: they end again (fate.h). A journal is closed when it is large or old, or a lock stays. The locks that are left then get rows,
- * and it is removed. The host does the same before the cores start (server/disk/lock_replay.h).
+ * harm: they end again (fate.h). A lock that stays gets a row. A journal is closed when it is large or old: the locks that are left
+ * get rows too, and it is removed. The host does the same before the cores start (server/disk/lock_replay.h).
  *
  * The invariant: a lock that was reported as granted has a row, or is in an entry that no later one has passed. Writes are durable in order,
  * so nothing that forgets a lock outlives the write that has ended it. index/lock_row.h has the bytes. Nothing fails.
