@@ -391,17 +391,19 @@ static void plan(struct node_core *core, struct acquire *a, uint32_t index, bool
 		return;
 
 	uint32_t reachable = fanout_reachable(core, &row);
-	uint32_t prompt = row_everyone(&row);
+	uint32_t prompt = row_everyone(&row), quick = prompt;
 	if (!standing_is_prompt_everywhere(core)) {
 		reachable &= standing_better(core, &row, STANDING_CUT_OFF);
 		prompt = standing_better(core, &row, STANDING_STALLED);
+		quick = standing_better(core, &row, STANDING_SLOW);
 	}
 	uint32_t usable = reachable & ~key->refused;
 
 	if (agrees && !key->has_intent) {
 		ask_for_value(core, a, index, &row, usable, prompt & reachable);
 	} else if (row_majority(&row, key->granted)) {
-		uint32_t others = key->has_intent ? 0 : usable & ~key->claim.agreed;
+		/* Asking is cheaper than a ballot, but not worth the wait for a slow replica. */
+		uint32_t others = key->has_intent ? 0 : usable & ~key->claim.agreed & (key->granted | quick);
 		ask(core, a, index, &row, others & ~key->repeated & ~key->pending, /* givers= */ 0);
 		key->repeated |= others & key->granted;
 		set_stage(a, key, others & key->pending & prompt ? KEY_ASKING : KEY_DIFFERS);
