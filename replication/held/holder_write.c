@@ -168,8 +168,8 @@ static void hold_on_changed(const struct holder_key *key, const struct held_writ
 		return;
 	}
 
-	held_change_replay(&change, &ours, &key->value, HELD_AFTER_THEIRS, key->core->config.value_size_max,
-			   &replay);
+	held_change_replay(&change, &ours, &key->value, HELD_AFTER_THEIRS, hlc_ms(w->rec.ver.hlc),
+			   key->core->config.value_size_max, &replay);
 	change.notes = buf_slice(&replay.notes);
 
 	/* The block is the later write, so an expiry that it has chosen applies. */

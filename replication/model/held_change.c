@@ -56,22 +56,27 @@ struct field_walk {
 	bool has_item;
 	struct coll_item item;
 	struct coll_iter rest;
+	uint64_t now_ms; /* the fields that have expired by then are left out */
 };
 
 static void next_field(struct field_walk *f)
 {
-	f->has_item = f->rest.type != VALUE_STRING && coll_iter_next(&f->rest, &f->item);
+	do
+		f->has_item = f->rest.type != VALUE_STRING && coll_iter_next(&f->rest, &f->item);
+	while (f->has_item && coll_item_has_expired(&f->item, f->now_ms));
 }
 
-static struct field_walk fields_of(const struct held_value *v)
+static struct field_walk fields_at(const struct held_value *v, uint64_t now_ms)
 {
-	struct field_walk f = {.has_item = v->exists, .item.value = v->bytes};
+	struct field_walk f = {.has_item = v->exists, .item.value = v->bytes, .now_ms = now_ms};
 	if (v->exists && v->type != VALUE_STRING) {
 		f.rest = coll_iter_of(v->type, v->bytes);
 		next_field(&f);
 	}
 	return f;
 }
+
+static struct field_walk fields_of(const struct held_value *v) { return fields_at(v, /* now_ms= */ 0); }
 
 static bool is_before(const struct field_walk *f, struct slice name)
 {
@@ -470,7 +475,7 @@ static bool has_fields_of(const struct held_value *v, enum value_type type)
 }
 
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
-			enum held_order order, uint32_t size_max, struct held_replay *ret)
+			enum held_order order, uint64_t now_ms, uint32_t size_max, struct held_replay *ret)
 {
 	KV_ASSERT(ret->bytes.size == 0 && ret->notes.size == 0);
 	ret->value = *theirs;
@@ -479,7 +484,7 @@ void held_change_replay(const struct held_change *c, const struct held_value *ou
 		return;
 	if (c->type != VALUE_STRING)
 		coll_append_header(&ret->bytes, 0);
-	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), order, &ret->bytes, ret);
+	uint32_t count = replay_fields(c, fields_of(ours), fields_at(theirs, now_ms), order, &ret->bytes, ret);
 	if (c->type != VALUE_STRING)
 		store_le32(ret->bytes.data + 1, count);
 	if (ret->bytes.size > MAX((size_t)size_max, theirs->bytes.size))

@@ -47,12 +47,20 @@ struct command command_parse(const char *word)
 }
 
 /** It points into C and ARGV. */
-static struct coll_call call_of(const struct command *c, struct slice argv[4])
+static struct coll_call call_of(const struct command *c, struct slice argv[6])
 {
-	static const char *const names[] = {
-		[':'] = "hset", ['+'] = "hincrby", ['-'] = "hdel", ['*'] = "sadd", ['#'] = "srem"};
+	static const char *const names[] = {[':'] = "hset", ['+'] = "hincrby", ['-'] = "hdel",
+					    ['*'] = "sadd", ['#'] = "srem",    ['@'] = "hpexpireat"};
 	argv[0] = slice_str(names[(uint8_t)c->sign]);
 	argv[1] = slice_str("k");
+	if (c->sign == '@') {
+		argv[2] = slice_str(c->operand);
+		argv[3] = slice_str("fields");
+		argv[4] = slice_str("1");
+		argv[5] = slice_of(&c->field, 1);
+		return (struct coll_call){.command = coll_command_find(argv[0]), .argc = 6, .argv = argv};
+	}
+
 	argv[2] = slice_of(&c->field, 1);
 	argv[3] = slice_str(c->operand);
 	return (struct coll_call){.command = coll_command_find(argv[0]), .argc = *c->operand ? 4 : 3, .argv = argv};
@@ -141,7 +149,7 @@ static bool hold(struct sides *s, enum side holder, const struct write *w, enum 
 
 bool sides_play(struct sides *s, enum side side, const struct command *c)
 {
-	struct slice argv[4];
+	struct slice argv[6];
 	const struct coll_call on_field = c->field ? call_of(c, argv) : (struct coll_call){0};
 	const struct coll_call *call = c->field ? &on_field : NULL;
 	const struct write w = write_of(c, call);

@@ -7,7 +7,7 @@
  * command before it has ended in doubt, and only the holders' copy has it.
  *
  *   =v  SET       ?v  SET NX     ^v  SET XX     >v  APPEND     -  DEL       +n  INCRBY     ~  EXPIRE or PERSIST
- *   f:v HSET      f+n HINCRBY    f-  HDEL       m*  SADD       m# SREM
+ *   f:v HSET      f+n HINCRBY    f-  HDEL       m*  SADD       m# SREM      f@t HPEXPIREAT
  *
  * "/t" after a command or a result is its time of expiry. "@t" lets the time pass until t.
  */

@@ -90,6 +90,10 @@ static const struct decision table[] = {
 	{"a* | b* !b# c*", "a b c", LOST},
 	{"a* | !b# c*", "a c", MERGED},
 	{"a* | !a# a# a*", "a", MERGED},
+	/* Their fields that expire */
+	{"a:1 b:1 | a@5000 !a+2", "a:3 b:1", MERGED},
+	{"b:1 | a:7 a@100 @200 !a+2", "a:2 b:1", MERGED},
+	{"b:1 | a:7 a@100 @200 !a:2", "a:2 b:1", MERGED},
 	/* Expiries */
 	{"=a/5000 | !~/7000 ~/6000", "a/7000", MERGED},
 	{"=a/5000 | !~/6000 ~/7000", "a/7000", MERGED},
