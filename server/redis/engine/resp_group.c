@@ -341,10 +341,12 @@ static bool execute_member(struct group *g, struct resp_op *op)
 
 /* ---- Committing ---- */
 
-/** That of the worst member that writes. The time of the evaluation does not count, since the command had started by then. */
+/** That of the worst member that writes. The time that a long script has computed does not count, but any wait for a read does. */
 static enum presence presence_of_writers(const struct group *g)
 {
-	usec_t at_us = resp_engine_now_us(g->engine) - (g->a.executed_us - g->a.began_us);
+	usec_t evaluated_us = g->a.executed_us - g->a.began_us;
+	usec_t computed_us = evaluated_us - MIN(evaluated_us, g->view.waited_us);
+	usec_t at_us = resp_engine_now_us(g->engine) - computed_us;
 	enum presence worst = g->a.has_lost_writer ? PRESENCE_GONE : PRESENCE_SEEN;
 	for (const struct resp_op *op = NULL; (op = next_in(&g->members, op));) {
 		enum presence presence = op->writes ? resp_pipeline_presence(op->pipeline, at_us) : PRESENCE_SEEN;

@@ -286,13 +286,15 @@ void resp_view_start_read(struct resp_view *v, const struct resp_request_events 
 	r->available = v->available;
 	r->retries = v->local ? RETRIES_LOCAL : v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&v->reads, &r->link);
-	v->read_count++;
+	if (v->read_count++ == 0)
+		v->reading_since_us = resp_engine_now_us(v->engine);
 }
 
 void resp_view_end_read(struct resp_view *v, const struct msg_result *result)
 {
 	KV_ASSERT(v->read_count > 0);
-	v->read_count--;
+	if (--v->read_count == 0)
+		v->waited_us += resp_engine_now_us(v->engine) - v->reading_since_us;
 	v->largest_size = MAX(v->largest_size, result->value.size + 1);
 	resp_timer_set(v->engine, v->loaded, 0);
 	if (result->status != KV_OK && result->status != KV_NOT_FOUND)

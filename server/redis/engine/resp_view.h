@@ -81,12 +81,14 @@ struct resp_view {
 		*outdated; /* it cannot commit, since this key was presumed wrongly or its pages are gone, */
 	usec_t retry_us;   /* or since the root is full: then the next view should wait until this time */
 	bool met_flush;    /* the commit of one key was refused only because its root has been flushed */
+	usec_t waited_us;  /* for reads that have ended */
 
 	/* private to this folder */
 	struct resp_timer *loaded;
 	struct hmap by_hash;
 	struct ilist keys, wanted, changed, reads;
 	uint32_t read_count;
+	usec_t reading_since_us;
 	bool declines;       /* it reads no more optional keys */
 	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	struct buf steps;    /* of the commit, beginning with the watches */
