@@ -96,7 +96,14 @@ static bool lapse(struct conn *c)
 }
 
 /** The input that keeps a lease for another CONN_LEASE_US. */
-static size_t lease_pace(const struct conn *c) { return MAX(size_announced(c) / LEASE_PARTS, (size_t)SILENT_SIZE); }
+static size_t lease_pace(const struct conn *c)
+{
+	/* Its lease is only a step. If that had to keep the pace of the whole request, a slow client would lose each one. */
+	if (c->upload.has_lapsed && !c->space.leads)
+		return SILENT_SIZE;
+
+	return MAX(size_announced(c) / LEASE_PARTS, (size_t)SILENT_SIZE);
+}
 
 static void on_turn(struct workspace *space)
 {
@@ -136,11 +143,14 @@ void conn_memory_release(struct conn *c)
 /** True if the request for which C has asked for memory no longer needs its turn. */
 static bool has_ended_turn(const struct conn *c)
 {
-	if (!c->has_consumed || c->held_size > UNCOUNTED_SIZE)
+	if (!c->has_consumed)
 		return false;
 
 	/* A command that blocks may never end. */
-	return !c->space.leads || c->inflight == 0 || c->awaits_end;
+	if (c->space.leads && c->awaits_end)
+		return true;
+
+	return c->held_size <= UNCOUNTED_SIZE && (!c->space.leads || c->inflight == 0);
 }
 
 void conn_memory_count(struct conn *c)
@@ -283,7 +293,9 @@ static bool is_silent(struct conn *c, usec_t now_us)
 {
 	size_t size = size_held(c);
 	bool has_advanced = size < c->upload.silence.size || size >= c->upload.silence.size + SILENT_SIZE;
-	if (has_advanced || c->inflight > 0 || conn_is_paused(c)) {
+	bool runs_commands = /* under WATCH, say */
+		!c->space.leads && size == c->upload.silence.size && c->presence.sent_us > c->upload.silence.at_us;
+	if (has_advanced || runs_commands || c->inflight > 0 || conn_is_paused(c)) {
 		c->upload.silence = mark_of(c, now_us);
 		return false;
 	}
