@@ -93,7 +93,7 @@ static enum presence presence_of_reader(struct conn *c, usec_t now_us)
 enum presence conn_presence(struct conn *c, usec_t at_us)
 {
 	struct conn_presence *p = &c->presence;
-	if (at_us < p->seen_us + PRESENCE_US)
+	if (at_us < p->seen_us + PRESENCE_US || p->wants_no_reply)
 		return PRESENCE_SEEN;
 
 	if (c->state == CONN_DEAD)

@@ -124,6 +124,15 @@ def a_client_that_has_closed_its_side_and_reads_late_has_all_its_writes_run(c):
         equal([r.read() for _ in range(60)][1::2], [f':{turn + 1}' for turn in range(30)])
 
 
+def writes_that_want_no_reply_run_although_their_client_has_left(c):
+    with connect(c) as r:
+        with frozen(c):
+            with connect(c) as leaver:
+                leaver.socket.sendall(encode('CLIENT', 'REPLY', 'OFF') + encode('INCR', 'forgotten') * 100)
+            let_pass(1.5 * PRESENCE_SECONDS)
+        wait_for('all writes', lambda: r('GET', 'forgotten') == b'100')
+
+
 def silent_uploads_are_charged_with_what_they_have_sent(c):
     with contextlib.ExitStack() as stack, connect(c) as r:
         uploaders = [stack.enter_context(connect(c)) for _ in range(100)]
@@ -242,6 +251,7 @@ def drawn_loads_keep_the_bound_let_small_requests_pass_and_leave_nothing_behind(
 
 TESTS = [a_write_whose_client_closes_while_it_waits_for_memory_never_runs,
          a_client_that_has_closed_its_side_and_reads_late_has_all_its_writes_run,
+         writes_that_want_no_reply_run_although_their_client_has_left,
          silent_uploads_are_charged_with_what_they_have_sent,
          open_transactions_do_not_pass_the_limit_one_after_the_other,
          waiting_gets_share_a_value_and_are_charged_with_it,
