@@ -7,6 +7,7 @@ As in overload.py, two clusters share half of the cores. One gets the flood whil
 saturates it, and then they swap. The flood keeps FACTOR times as many requests in flight as a cluster serves within
 their timeout, so it is the same overload on every machine. Clients give up after that timeout; those of the Redis
 port then close the connection and open another. Only a success that its client still waits for counts.
+Small puts have the same clients in both loads: 256 batch less than 16, and reach a lower peak without any overload.
 
 If the flooded nodes have used much less CPU than the others, the load generator was the limit.
 """
@@ -57,7 +58,8 @@ class Load(NamedTuple):
 
 
 LOADS = {
-    'small': Load(True, 1, 100, 1, Crowd(16, 32), 256),
+    'small': Load(True, 1, 100, 1, Crowd(16, 32), 16),
+    'small-many': Load(True, 1, 100, 1, Crowd(256, 2), 256),
     'large': Load(True, 1, 500_000, 1, Crowd(4, 2), 64),
     'redis-wide': Load(False, 1000, 1, 60, Crowd(4), 400),
     'redis-wide-timeout': Load(False, 100, 1, 1, Crowd(8), 4000),
