@@ -46,9 +46,11 @@
 #define CONN_SILENT_US (2 * USEC_PER_SEC) /* the same pace must hold over this time if others wait for its memory */
 #define CONN_LEASE_US                                                                                              \
 	(200 * USEC_PER_MSEC) /* memory that is set aside for a request lapses after so long without input */
-#define CONN_TURN_SIZE          ((size_t)64 << 10)   /* read in one turn of a client that pipelines */
-#define CONN_TURNS_MIN_US       (5 * USEC_PER_MSEC)  /* of a round, for reading clients while others wait, */
-#define CONN_TURNS_MAX_US       (50 * USEC_PER_MSEC) /* or as long as the rest of the round has taken, up to this */
+#define CONN_TURN_SIZE    ((size_t)64 << 10)   /* read in one turn of a client that pipelines */
+#define CONN_TURNS_MIN_US (5 * USEC_PER_MSEC)  /* of a round, for reading clients while others wait, */
+#define CONN_TURNS_MAX_US (50 * USEC_PER_MSEC) /* or as long as the rest of the round has taken, up to this */
+#define CONN_STALE_US                                                                                              \
+	(200 * USEC_PER_MSEC) /* of waiting for turns, after which every other one goes to the last in line */
 #define CONN_KERNEL_UNSENT_SIZE (64 << 10) /* of a client's output, which the kernel takes before it can send it */
 #define CONN_LINGER_US          (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
 #define CONN_AHEAD_US           (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
@@ -109,7 +111,7 @@ struct conn_socket {
 	bool is_narrowed;
 };
 
-/** Private to conn_presence.c, but for sent_us and wants_no_reply. */
+/** Only conn_presence.c changes the first three. */
 struct conn_presence {
 	usec_t seen_us;      /* the client was there at this time, or later */
 	usec_t unread_us;    /* input may have been waiting in the socket since then; 0: none has */
@@ -222,6 +224,7 @@ struct conn_set {
 	struct ilist input_watch;
 	struct ilist
 		turns[2];    /* clients that are readable, and wait for conn_set_read_in_turn; by conn.pipelines */
+	bool overtakes;      /* see CONN_STALE_US */
 	bool is_in_turn;     /* inside that call */
 	bool turn;           /* the last of the two */
 	size_t round_size;   /* read from clients since then */

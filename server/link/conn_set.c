@@ -202,11 +202,21 @@ bool conn_takes_turn(struct conn *c)
 	return true;
 }
 
-static struct conn *next_in_turn(struct conn_set *set)
+/* If the node cannot read all that arrives, even turns would complete each request after its client has given up. So some overtake. */
+static struct conn *next_in_turn(struct conn_set *set, usec_t now_us)
 {
 	if (!ilist_is_empty(&set->turns[!set->turn]))
 		set->turn = !set->turn;
-	return container_of(ilist_pop_front(&set->turns[set->turn]), struct conn, turn_link);
+
+	struct ilist *queue = &set->turns[set->turn];
+	struct conn *first = container_of(ilist_first(queue), struct conn, turn_link);
+	bool is_stale = !set->turn && now_us >= first->presence.unread_us + CONN_STALE_US;
+	if (is_stale)
+		set->overtakes = !set->overtakes;
+
+	struct ilink *next = is_stale && set->overtakes ? ilist_last(queue) : &first->turn_link;
+	ilist_remove(next);
+	return container_of(next, struct conn, turn_link);
 }
 
 void conn_set_read_in_turn(struct conn_set *set)
@@ -219,7 +229,7 @@ void conn_set_read_in_turn(struct conn_set *set)
 	usec_t until_us = now_us + MIN(MAX(now_us - set->turns_end_us, CONN_TURNS_MIN_US), CONN_TURNS_MAX_US);
 	set->is_in_turn = true;
 	while (has_turns(set) && now_us < until_us) {
-		conn_read(next_in_turn(set));
+		conn_read(next_in_turn(set, now_us));
 		now_us = clock_mono_us();
 	}
 	set->is_in_turn = false;

@@ -105,9 +105,15 @@ static bool take_lead(struct budget *budget, enum workspace_stage stage)
 /** With the mutex held. NULL if nobody waits. */
 static struct workspace *next_in(const struct budget_queue *queue)
 {
+	struct workspace *oldest = workspace_at(ilist_first(&queue->waiting));
+	if (!oldest || !queue->has_served_oldest)
+		return oldest;
+
 	const struct workspace_deadline *soonest = deadline_at(ilist_first(&queue->urgent));
-	return soonest && queue->has_served_oldest ? soonest->workspace
-						   : workspace_at(ilist_first(&queue->waiting));
+	if (soonest)
+		return soonest->workspace;
+
+	return oldest->stage == WORKSPACE_INPUT ? workspace_at(ilist_last(&queue->waiting)) : oldest;
 }
 
 /** With the mutex held. */

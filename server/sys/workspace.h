@@ -5,11 +5,12 @@
  * The problem: if all large requests went on, a few dozen would exhaust the machine. If all that find the account full waited or failed,
  * none might finish, and one that is larger than limits.memory never could.
  *
- * So they wait in the order of their age. If the oldest does not fit, it goes on regardless, as the leader, which works outside the account
+ * So they wait in the order of their age. If the next does not fit, it goes on regardless, as the leader, which works outside the account
  * within the limits of one request. The next leader follows when it has ended and the unread replies have room. Small requests pass the queue.
  *
  * Some can wait for only a part of their deadline, and their retries start at the back. Behind those that wait longer, they would never be
- * served. So every other turn goes to the one that will give up first.
+ * served. So every other turn goes to the one that will give up first. If none has a deadline, that turn of receiving goes to the newest,
+ * since clients may have timeouts of their own: in a long queue, each would be read just as it gives up.
  *
  * A request passes two stages, each with its own queue and leader: it is received, and then it runs. There is no deadlock, since a leader
  * waits only for a later stage, for disks, for other nodes' reserves (budget.h), and for clients to read, which are cut if they do not.

@@ -94,6 +94,15 @@ static void the_oldest_and_the_most_urgent_take_turns(void **state)
 	assert_served("0 3 1 2 ");
 }
 
+static void without_deadlines_the_oldest_and_the_newest_are_received_in_turn(void **state)
+{
+	for (int i = 0; i < SPACES; i++) {
+		spaces[i].stage = WORKSPACE_INPUT;
+		workspace_wait(&spaces[i], MIB);
+	}
+	assert_served("0 3 1 2 ");
+}
+
 static void updates_pass_the_queue_within_their_reserve(void **state)
 {
 	workspace_wait(&spaces[0], MIB);
@@ -141,6 +150,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(requests_beyond_the_limit_run_one_at_a_time, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_request_that_needs_more_keeps_its_age, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_oldest_and_the_most_urgent_take_turns, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(without_deadlines_the_oldest_and_the_newest_are_received_in_turn,
+						set_up, tear_down),
 		cmocka_unit_test_setup_teardown(updates_pass_the_queue_within_their_reserve, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_next_leader_waits_for_replies_to_be_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(clients_do_not_take_what_other_nodes_need, set_up, tear_down),
