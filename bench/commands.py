@@ -31,6 +31,11 @@ class Command(NamedTuple):
 
 COMMANDS = {
     'HSET': Command('HSET hash {item} {new}'),
+    'HEXPIRE': Command('HEXPIRE timed 9{new} FIELDS 1 {item}'),
+    'HTTL': Command('HTTL timed FIELDS 1 {item}'),
+    'HSETEX': Command('HSETEX timed EX 3600 FIELDS 1 {item} {new}'),
+    'HGETEX': Command('HGETEX timed EX 9{new} FIELDS 1 {item}'),
+    'HLEN, with expiry': Command('HLEN timed'),
     'PFADD': Command('PFADD counter {new}'),
     'PFCOUNT': Command('PFCOUNT counter'),
     'PFMERGE': Command('PFMERGE union counter'),
@@ -53,6 +58,7 @@ COMMANDS = {
 
 FILLS: dict[str, Callable[[int], Iterable[Any]]] = {
     'HSET hash': lambda n: (n, n),
+    'HSET timed': lambda n: (n, n),
     'PFADD counter': lambda n: (n,),
     'GEOADD places': lambda n: (n % ROW_PLACES / 100, n // ROW_PLACES / 100, n),
     'RPUSH list': lambda n: (n,),
