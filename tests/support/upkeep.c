@@ -47,13 +47,14 @@ static struct rows part_of(struct rows all, const uint8_t *prefix, size_t size)
 	return part;
 }
 
-/** Lock journals, which sort last, are no upkeep: nothing else has what they say. */
+/** The rows before the first of a lock journal. Those are no upkeep: nothing else has what they say. Few random numbers sort after them. */
 static struct rows without_lock_journals(struct rows rows)
 {
-	for (struct disk_key key; rows.count > 0; rows.count--) {
-		if (!diskkey_decode(DISK_JOURNAL, rows.items[rows.count - 1].key, &key) ||
-		    !lock_journal_parse(&key, &(struct lock_place){0}))
-			break;
+	for (size_t i = 0; i < rows.count; i++) {
+		struct disk_key key;
+		if (diskkey_decode(DISK_JOURNAL, rows.items[i].key, &key) &&
+		    lock_journal_parse(&key, &(struct lock_place){0}))
+			rows.count = i;
 	}
 	return rows;
 }
