@@ -56,27 +56,22 @@ struct field_walk {
 	bool has_item;
 	struct coll_item item;
 	struct coll_iter rest;
-	uint64_t now_ms; /* the fields that have expired by then are left out */
 };
 
 static void next_field(struct field_walk *f)
 {
-	do
-		f->has_item = f->rest.type != VALUE_STRING && coll_iter_next(&f->rest, &f->item);
-	while (f->has_item && coll_item_has_expired(&f->item, f->now_ms));
+	f->has_item = f->rest.type != VALUE_STRING && coll_iter_next(&f->rest, &f->item);
 }
 
-static struct field_walk fields_at(const struct held_value *v, uint64_t now_ms)
+static struct field_walk fields_of(const struct held_value *v)
 {
-	struct field_walk f = {.has_item = v->exists, .item.value = v->bytes, .now_ms = now_ms};
+	struct field_walk f = {.has_item = v->exists, .item.value = v->bytes};
 	if (v->exists && v->type != VALUE_STRING) {
 		f.rest = coll_iter_of(v->type, v->bytes);
 		next_field(&f);
 	}
 	return f;
 }
-
-static struct field_walk fields_of(const struct held_value *v) { return fields_at(v, /* now_ms= */ 0); }
 
 static bool is_before(const struct field_walk *f, struct slice name)
 {
@@ -420,9 +415,17 @@ static enum field_fate fate_of_field(const struct field_note *n, struct field_co
 	return FIELD_LOSES;
 }
 
+/** Their field, which is stored until it is reaped, was gone when the holder wrote OURS. So is what the holder has seen of it. */
+static void forget_expired(struct field_note *n, struct field_content ours, struct field_content *theirs)
+{
+	if (!n->adds && (same_content(*theirs, n->was) || same_content(*theirs, ours)))
+		n->was = (struct field_content){0};
+	*theirs = (struct field_content){0};
+}
+
 /** Appends the merged fields to OUT, and returns their number. */
 static uint32_t replay_fields(const struct held_change *c, struct field_walk ours, struct field_walk theirs,
-			      enum held_order order, struct buf *out, struct held_replay *r)
+			      enum held_order order, uint64_t written_ms, struct buf *out, struct held_replay *r)
 {
 	uint32_t count = 0;
 	struct field_note n;
@@ -432,7 +435,10 @@ static uint32_t replay_fields(const struct held_change *c, struct field_walk our
 			append_field(out, c->type, &theirs.item);
 
 		const struct field_content own = take_field(&ours, n.name);
-		const struct field_content found = take_field(&theirs, n.name);
+		struct field_content found = take_field(&theirs, n.name);
+		if (found.expires_ms != 0 && found.expires_ms <= written_ms)
+			forget_expired(&n, own, &found);
+
 		struct field_content merged = found;
 		switch (fate_of_field(&n, own, found, order)) {
 		case FIELD_OURS:
@@ -475,7 +481,7 @@ static bool has_fields_of(const struct held_value *v, enum value_type type)
 }
 
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
-			enum held_order order, uint64_t now_ms, uint32_t size_max, struct held_replay *ret)
+			enum held_order order, uint64_t written_ms, uint32_t size_max, struct held_replay *ret)
 {
 	KV_ASSERT(ret->bytes.size == 0 && ret->notes.size == 0);
 	ret->value = *theirs;
@@ -484,7 +490,7 @@ void held_change_replay(const struct held_change *c, const struct held_value *ou
 		return;
 	if (c->type != VALUE_STRING)
 		coll_append_header(&ret->bytes, 0);
-	uint32_t count = replay_fields(c, fields_of(ours), fields_at(theirs, now_ms), order, &ret->bytes, ret);
+	uint32_t count = replay_fields(c, fields_of(ours), fields_of(theirs), order, written_ms, &ret->bytes, ret);
 	if (c->type != VALUE_STRING)
 		store_le32(ret->bytes.data + 1, count);
 	if (ret->bytes.size > MAX((size_t)size_max, theirs->bytes.size))

@@ -118,9 +118,9 @@ enum held_order {
 	HELD_BEFORE_THEIRS, /* all of it is earlier than each of their fields */
 };
 
-/** Replays the notes of C, whose result is OURS, on THEIRS. Where both have set a field, theirs stays, unless it has expired by NOW_MS. */
+/** Replays the notes of C, which gave OURS at WRITTEN_MS, on THEIRS. Where both have set a field, theirs stays, unless it had expired by then. */
 void held_change_replay(const struct held_change *c, const struct held_value *ours, const struct held_value *theirs,
-			enum held_order order, uint64_t now_ms, uint32_t size_max, struct held_replay *ret);
+			enum held_order order, uint64_t written_ms, uint32_t size_max, struct held_replay *ret);
 void held_replay_release(struct held_replay *r);
 
 #endif

@@ -203,7 +203,7 @@ static void clear_items(const struct merging *m)
 	struct held_replay *rest = &m->verdict->cleared;
 	const struct held_value theirs = held_value_of(m->theirs);
 	held_change_replay(&m->ours->cleared, &(struct held_value){0}, &theirs, HELD_UNORDERED,
-			   hlc_ms(m->context->now), m->context->value_size_max, rest);
+			   hlc_ms(m->ours->rec.ver.hlc), m->context->value_size_max, rest);
 
 	/* They have changed an old field, so they may as well have written all of them again. */
 	if (rest->lost) {
@@ -625,7 +625,7 @@ static void merge_fields(const struct merging *m, enum value_fate fate)
 	struct held_replay *replay = &m->verdict->replay;
 	enum held_order order = order_of_sides(m);
 
-	held_change_replay(&m->ours->change, &ours, &theirs, order, hlc_ms(m->context->now),
+	held_change_replay(&m->ours->change, &ours, &theirs, order, hlc_ms(m->ours->rec.ver.hlc),
 			   m->context->value_size_max, replay);
 	if (replay->lost)
 		m->verdict->lost = true;

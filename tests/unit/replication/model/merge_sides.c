@@ -227,6 +227,8 @@ const char *sides_text(const struct sides *s, struct buf *out)
 	} else {
 		struct coll_item item;
 		for (struct coll_iter it = coll_iter_of(rec.type, rec.value); coll_iter_next(&it, &item);) {
+			if (coll_item_has_expired(&item, s->now_ms))
+				continue;
 			buf_printf(out, "%s%c", out->size > 0 ? " " : "", *item.member.data);
 			if (rec.type == VALUE_HASH)
 				buf_printf(out, ":%.*s", (int)item.value.size, item.value.data);

@@ -94,6 +94,9 @@ static const struct decision table[] = {
 	{"a:1 b:1 | a@5000 !a+2", "a:3 b:1", MERGED},
 	{"b:1 | a:7 a@100 @200 !a+2", "a:2 b:1", MERGED},
 	{"b:1 | a:7 a@100 @200 !a:2", "a:2 b:1", MERGED},
+	{"a:1 b:1 | a@100 @200 !a:2", "a:2 b:1", MERGED},
+	{"a:5 b:1 | a@100 @200 !a+2", "a:2 b:1", MERGED},
+	{"a:5 b:1 | a@100 !a+2 @200", "b:1", MERGED},
 	/* Expiries */
 	{"=a/5000 | !~/7000 ~/6000", "a/7000", MERGED},
 	{"=a/5000 | !~/6000 ~/7000", "a/7000", MERGED},
