@@ -117,7 +117,7 @@ struct conn_presence {
 	usec_t unread_us;    /* input may have been waiting in the socket since then; 0: none has */
 	usec_t asked_us;     /* conn_set.checked_us when the kernel last said that it is there */
 	usec_t sent_us;      /* of the last output, or earlier */
-	bool wants_no_reply; /* to its last request. It has not given up on anything if it leaves. */
+	bool wants_no_reply; /* to its last write. It has not given up on anything if it leaves. */
 };
 
 struct conn {

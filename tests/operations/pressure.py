@@ -129,8 +129,10 @@ def writes_that_want_no_reply_run_although_their_client_has_left(c):
         with frozen(c):
             with connect(c) as leaver:
                 leaver.socket.sendall(encode('CLIENT', 'REPLY', 'OFF') + encode('INCR', 'forgotten') * 100)
+            with connect(c) as skipper:
+                skipper.socket.sendall((encode('CLIENT', 'REPLY', 'SKIP') + encode('INCR', 'forgotten')) * 3)
             let_pass(1.5 * PRESENCE_SECONDS)
-        wait_for('all writes', lambda: r('GET', 'forgotten') == b'100')
+        wait_for('all writes', lambda: r('GET', 'forgotten') == b'103')
 
 
 def silent_uploads_are_charged_with_what_they_have_sent(c):

@@ -41,7 +41,8 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 	}
 	call->arrived_us = clock_mono_us();
 	call->muted = argc > 0 && s->replies != REPLIES_ON;
-	s->conn->presence.wants_no_reply = call->muted;
+	if (call->muted || (call->command && (call->command->flags & (RESP_WRITE | RESP_COMMITS | RESP_WRAPS))))
+		s->conn->presence.wants_no_reply = call->muted;
 	s->replies = s->replies == REPLIES_SKIP ? REPLIES_ON : s->replies;
 	ilist_push_back(&s->calls, &call->link);
 	conn_request_began(s->conn);
