@@ -210,7 +210,7 @@ static struct conn *next_in_turn(struct conn_set *set, usec_t now_us)
 
 	struct ilist *queue = &set->turns[set->turn];
 	struct conn *first = container_of(ilist_first(queue), struct conn, turn_link);
-	bool is_stale = !set->turn && now_us >= first->presence.unread_us + CONN_STALE_US;
+	bool is_stale = first->stream && !set->turn && now_us >= first->presence.unread_us + CONN_STALE_US;
 	if (is_stale)
 		set->overtakes = !set->overtakes;
 
