@@ -402,11 +402,13 @@ static void plan(struct node_core *core, struct acquire *a, uint32_t index, bool
 	if (agrees && !key->has_intent) {
 		ask_for_value(core, a, index, &row, usable, prompt & reachable);
 	} else if (row_majority(&row, key->granted)) {
-		/* Asking is cheaper than a ballot, but not worth the wait for a slow replica. */
-		uint32_t others = key->has_intent ? 0 : usable & ~key->claim.agreed & (key->granted | quick);
+		uint32_t others = key->has_intent ? 0 : usable & ~key->claim.agreed;
 		ask(core, a, index, &row, others & ~key->repeated & ~key->pending, /* givers= */ 0);
 		key->repeated |= others & key->granted;
-		set_stage(a, key, others & key->pending & prompt ? KEY_ASKING : KEY_DIFFERS);
+
+		/* Asking is cheaper than a ballot, but not worth the wait for a slow replica. */
+		uint32_t awaited = prompt & (key->granted | quick);
+		set_stage(a, key, others & key->pending & awaited ? KEY_ASKING : KEY_DIFFERS);
 	} else if (!row_majority(&row, usable | key->granted)) {
 		note_shortage(a, key, &row, reachable);
 	} else if (key->claim.asked == 0) {
