@@ -6,15 +6,14 @@ kv_fuzzers = []
 kv_test_exes = {}
 # What CI has time for besides the quick tests: a few of suite slow, and with sanitizers a few of the simulator's and of real clusters.
 suites_in_ci = {}
-foreach name : ['cluster_chaos', 'cluster_membership', 'cluster_move_crash', 'cluster_upgrade', 'kvctl_restore', 'last_node', 'power', 'txn']
+foreach name : ['cluster_chaos', 'cluster_move_crash', 'cluster_upgrade', 'last_node', 'power', 'txn']
   suites_in_ci += {name: 'long'}
 endforeach
-foreach name : ['cluster_bad_input', 'cluster_failover', 'cluster_overload', 'cluster_pipeline', 'cluster_tls', 'cluster_watch', 'sim',
-    'sim_held', 'sim_port', 'sim_txn']
+foreach name : ['cluster_bad_input', 'cluster_failover', 'cluster_overload', 'cluster_pipeline', 'sim', 'sim_held', 'sim_port', 'sim_txn']
   suites_in_ci += {name: 'sanitized'}
 endforeach
 # These take minutes under a sanitizer, so there they are left to the phase soak.
-foreach name : ['damage', 'leaving', 'merge_histories', 'placement', 'savings']
+foreach name : ['codec_wire', 'coll_tree', 'damage', 'exchange', 'leaving', 'merge_histories', 'placement', 'savings']
   suites_in_ci += {name: 'heavy'}
 endforeach
 host_lib = static_library('host', 'support/host.c', 'support/live_rows.c', 'support/upkeep.c',

@@ -13,7 +13,7 @@ python_tests += {
   'kvctl_doctor': {'args': [files('doctor.py'), kvctl, kvd, kvd_preload], 'suite': 'insight', 'timeout': 300},
   'kvctl_environment': {'args': [files('environment.py'), kvctl, kvd]},
   'kvctl_export': {'args': [files('export.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
-  'kvctl_follow_redis': {'args': [files('follow_redis.py'), kvctl, kvd]},
+  'kvctl_follow_redis': {'args': [files('follow_redis.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'kvctl_golden': {'args': [files('golden.py'), kvctl, kvd, files('golden.txt')]},
   'kvctl_load': {'args': [files('load.py'), kvctl, kvd]},
   'kvctl_load_redis': {'args': [files('load_redis.py'), kvctl, kvd]},

@@ -2,11 +2,11 @@
 # A node's files: damage, power cuts, full disks and encryption at rest.
 
 python_tests += {
-  'compression': {'args': [files('compression.py'), kvctl, kvd, plant_record]},
+  'compression': {'args': [files('compression.py'), kvctl, kvd, plant_record], 'suite': ['cli', 'slow']},
   'disks': {'args': [files('disks.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'encryption': {'args': [files('encryption.py'), kvctl, kvd]},
   # Filling the disks six times takes minutes, so the quick tests follow one way out.
-  'full_disks_backup': {'args': [files('full_disks.py'), kvctl, kvd], 'suite': 'cli', 'timeout': 900,
+  'full_disks_backup': {'args': [files('full_disks.py'), kvctl, kvd], 'suite': ['cli', 'slow'], 'timeout': 900,
     'priority': 2, 'env': {'KV_TEST_FILTER': 'removing_*'}},
   'full_disks_ways_out': {'args': [files('full_disks.py'), kvctl, kvd], 'suite': 'slow', 'timeout': 900,
     'priority': 2, 'env': {'KV_TEST_FILTER': '*'}},

@@ -17,9 +17,9 @@ python_tests += {
   'pressure': {'args': [files('pressure.py'), kvctl, kvd], 'timeout': 300},
   'region_changes': {'args': [files('region_changes.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'renewal': {'args': [files('renewal.py'), kvctl, kvd]},
-  'reports': {'args': [files('reports.py'), kvctl, kvd]},
+  'reports': {'args': [files('reports.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'running': {'args': [files('running.py'), kvctl, kvd, kvd_preload], 'suite': ['insight', 'slow']},
-  'running_out': {'args': [files('running_out.py'), kvctl, kvd]},
+  'running_out': {'args': [files('running_out.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
   'source_ports': {'args': [files('source_ports.py'), kvctl, kvd]},
   'stalled_readers': {'args': [files('stalled_readers.py'), kvctl, kvd], 'suite': ['cli', 'slow']},
 }
