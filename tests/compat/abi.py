@@ -2,7 +2,7 @@
 """The present libkvclient has the binary interface of the last release.
 
 abidiff calls only a removed symbol incompatible, so every change it reports fails here, except added functions and
-members appended to the structs named below.
+new members of the structs named below.
 
 usage: abi.py CACHE BUILD
 """
@@ -28,6 +28,8 @@ SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec'
 ALLOCATED = ['kv_receipt', 'kv_timeline', 'kv_node_status', 'kv_plan', 'kv_moves', 'kv_repair', 'kv_settings',
              'kv_hot_keys', 'kv_backups', 'kv_traces', 'kv_catalog', 'kv_usage', 'kv_login', 'kv_saga', 'kv_change',
              'kv_connection', 'kv_connections']
+# The library only writes these, so a new member may take padding. layout_changes checks sizes and offsets.
+FILLED_PADDING = [('kv_explanation', 'strong', 'value_hash')]
 ABIDIFF_ERROR, ABIDIFF_CHANGE = 3, 12  # bits of its exit code
 
 
@@ -37,6 +39,9 @@ def abidiff(old, new):
         for name in SIZED + ALLOCATED:
             rules.write(f'[suppress_type]\ntype_kind = struct\nname = {name}\n'
                         'has_data_member_inserted_at = end\nhas_size_change = yes\n')
+        for name, first, last in FILLED_PADDING:
+            rules.write(f'[suppress_type]\ntype_kind = struct\nname = {name}\n'
+                        f'has_data_member_inserted_between = {{offset_of({first}), offset_of({last})}}\n')
         rules.flush()
         done = subprocess.run(['abidiff', '--fail-no-debug-info', '--no-added-syms', '--no-default-suppression',
                                '--suppressions', rules.name, '--headers-dir1', old.includes[0],
